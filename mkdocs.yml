@@ -210,6 +210,7 @@ nav:
       - decisions/change-of-quorum.md
       - decisions/migrations.md
       - decisions/facts.md
+      - decisions/alerts.md
       - decisions/groups.md
       - decisions/primary-election.md
       - decisions/databases.md

@@ -23,6 +23,7 @@ from clussvc.model.objects.networks import Network, default_network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Checkpoint, Resource
 from clussvc.model.operations import Operation
+from clussvc.model.outages.open_incidents import AlertState
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RolloutMark
@@ -133,6 +134,7 @@ class Config:
     """The highest ``Group.tenure`` so far. No number is used twice."""
     outage_reported_ms: int = 0
     """When the last outage of the whole cluster was recorded, so that the other nodes' reports do not repeat it."""
+    alerts: AlertState = field(default_factory=AlertState)
     key_exchanges: int = 0
     """The number of key rotations started. After the first one, only recorded certificates are valid."""
     certificates: tuple[Certificate, ...] = ()

@@ -62,7 +62,7 @@ class NoticeLimiter:
             if known is not None and (known[0] == text or now_ms < known[1] + pause_ms):
                 return False
             self._raised[key] = text, now_ms
-            self._log(LogLevel.WARNING, text)
+            self._log(LogLevel.INFORMATION, text)  # The event has the severity, or it would be sent twice.
             self._report(WarningChanged(resource=self._resource, key=key, text=text))
         return True
 
@@ -82,12 +82,14 @@ class NoticeLimiter:
     def report_event(self, text: str, *, error: bool) -> None:
         """Log the text, and report it for the event history unless the rate limit is exceeded."""
         text = plain_text(text)
-        self._log(LogLevel.ERROR if error else LogLevel.WARNING, text)
         now_ms = self._clock()
         with self._lock:
-            if len(self._events_ms) < EVENTS_PER_PERIOD or now_ms >= self._events_ms[0] + PERIOD_MS:
-                self._events_ms.append(now_ms)
-                self._report(EventReported(resource=self._resource, text=notice_text(text), error=error))
+            if len(self._events_ms) == EVENTS_PER_PERIOD and now_ms < self._events_ms[0] + PERIOD_MS:
+                self._log(LogLevel.ERROR if error else LogLevel.WARNING, text)
+                return
+            self._events_ms.append(now_ms)
+            self._log(LogLevel.INFORMATION, text)
+            self._report(EventReported(resource=self._resource, text=notice_text(text), error=error))
 
 
 def notice_key(key: str) -> str:

@@ -143,6 +143,7 @@ class ClusterService:
             parts.connections.update_config(config)
             parts.administration.use_stored_config(config)
             parts.guard.check_config(config)
+            self._follow_alert_settings(config)
 
     def _start_participating(self) -> None:
         """Start the network, and the workers that only a node which takes part in the cluster needs."""
@@ -155,6 +156,7 @@ class ClusterService:
         parts.second_copies.start(self._runtime.core.config)
         parts.network.announcer.start()
         parts.permits.start()
+        parts.forced_quorum.start()
         if reason := parts.network.heartbeats.without_realtime:
             parts.shortcomings.collect(
                 f"the heartbeat thread has no real-time priority ({reason}), so a busy machine may make the node look"
@@ -187,6 +189,11 @@ class ClusterService:
         parts.monitors.supervisor.update_config(config)
         parts.connections.update_config(config)
         parts.administration.update_config(config)
+        self._follow_alert_settings(config)
+
+    def _follow_alert_settings(self, config: Config) -> None:
+        if not self._is_observer:
+            self._parts.records.alerts.update_config(config)
 
     # --- Stop ---------------------------------------------------------------------------------------------------------
 
@@ -204,6 +211,8 @@ class ClusterService:
     def _stop(self) -> None:
         """Stop every part, after the main loop has ended."""
         parts = self._parts
+        parts.records.alerts.stop()
+        parts.forced_quorum.stop()
         parts.data.watch.stop()
         parts.gap_filler.stop()
         parts.sampler.stop()

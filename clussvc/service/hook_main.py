@@ -1,4 +1,4 @@
-"""Notification delivery process: sends events to one hook (program, mail or webhook), and may hang or fail.
+"""Notification delivery process: sends one message to one hook (program, mail or webhook), and may hang or fail.
 
 It reads its task as JSON from standard input, and reports a failure on standard error and by its exit status.
 """
@@ -16,13 +16,15 @@ from typing import Any, Final
 
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.channel_settings import Settings
-from clussvc.model.user_input.text import read_text, sanitize
+from clussvc.model.user_input.text import read_text, readable
 from clussvc.plugin.masking import head
 from clussvc.system import masking
 from clussvc.system.process.priority import reset_priority
 
 PARTLY_DELIVERED: Final = 3
 """The exit status when some recipients got the mail. Another attempt would send it to them again."""
+SUBJECT_LENGTH_MAX: Final = 150
+_RANKS: Final = {"warning": 1, "error": 2}
 
 
 class PartlyDelivered(Exception):
@@ -36,11 +38,12 @@ def deliver(
     events: Sequence[Mapping[str, Any]],
     mail_server: str,
     settings: Settings,
+    alert: Mapping[str, Any] | None = None,
 ) -> None:
-    """Deliver the events to one hook. Any failure is raised."""
+    """Deliver the events to one hook. Any failure is raised. The first event of an ``alert`` is its subject."""
     masking.protect_request([target, settings])
-    text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
-    data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
+    message = _of_events(events) if alert is None else _of_alert(alert, events[1:])
+    data = json.dumps({"cluster": cluster, **message, "events": events}).encode()
     if hook == "NotifyProgram":
         _run(shlex.split(target), data)
     elif hook == "NotifyWebhook":
@@ -50,10 +53,55 @@ def deliver(
     else:
         from clussvc.service.channels.mail import send_mail
 
-        more = f" (and {len(events) - 1} more)" if events[1:] else ""
-        subject = sanitize(f"[{cluster}] {events[0]['message'][:150]}{more}", keep="")
-        if refused := send_mail(mail_server, settings, target, subject, text):
+        subject = _one_line(f"[{cluster}] {message['subject']}")
+        if refused := send_mail(mail_server, settings, target, subject, message["text"]):
             raise PartlyDelivered(refused)
+
+
+def _of_events(events: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Describe selected events. The first of the most severe ones is the subject."""
+    worst = max(events, key=lambda event: _RANKS.get(event.get("severity", ""), 0))
+    more = f" (and {len(events) - 1} more)" if events[1:] else ""
+    return {
+        "subject": f"{_one_line(worst['message'])[:SUBJECT_LENGTH_MAX]}{more}",
+        "text": "\n".join(map(_event_lines, events)),
+        "state": "events",
+        "incident": "",
+        "severity": worst.get("severity", ""),
+        "began_ms": events[0]["at_ms"],
+        "problems": [],
+        "omitted": 0,
+    }
+
+
+def _of_alert(alert: Mapping[str, Any], events: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Describe an alert: its subject, its problems with their next steps, and its events."""
+    subject = _one_line(alert["subject"])
+    paragraphs = [subject, "\n".join(map(_problem_lines, alert["problems"])), "\n".join(map(_event_lines, events))]
+    if alert["omitted"]:
+        paragraphs.append(f"{alert['omitted']} more are shown by 'cluster status' and 'cluster events list'.")
+    if alert["state"] == "resolved":
+        paragraphs.append(f"The incident began at {format_time(alert['began_ms'])}.")
+    return {**alert, "subject": subject, "text": "\n\n".join(filter(None, paragraphs))}
+
+
+def _problem_lines(problem: Mapping[str, Any]) -> str:
+    cause = "" if problem["cause"] in ("", problem["summary"]) else f"\nCause: {problem['cause']}"
+    step = f"\nNext step: {problem['next_step']}" if problem["next_step"] else ""
+    return _indented(f"- {problem['summary']}{cause}{step}")
+
+
+def _event_lines(event: Mapping[str, Any]) -> str:
+    return _indented(f"{format_time(event['at_ms'])} {event['message']}")
+
+
+def _indented(text: str) -> str:
+    """Indent all lines but the first, so that a program's output cannot pass for another event."""
+    return readable(text).replace("\n", "\n  ")
+
+
+def _one_line(text: str) -> str:
+    return " ".join(readable(text).split())
 
 
 def _run(argv: Sequence[str], data: bytes) -> None:

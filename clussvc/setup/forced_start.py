@@ -43,6 +43,7 @@ from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAss
 from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 from clussvc.quorum.force_quorum import ForceQuorumElection, Offer
 from clussvc.setup.bootstrap import BOOT_S_MAX, Bootstrap, read_database, read_initial_snapshot, write_bootstrap
+from clussvc.setup.forced_note import ForcedNote, write_note
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import LOST_NAME, OVERRULED_NAME, RollbackDetector
 from clussvc.setup.waiting import refuse_join, streams_before_start
@@ -308,7 +309,8 @@ class ForceQuorumNegotiation:
     def run(self) -> Bootstrap:
         """Negotiate until this node may start."""
         if not self._others:
-            return begin_alone(self._node_config, self._bootstrap, self._stored)
+            voters = frozenset(self._forcing.own.listed)
+            return self._begin(_initial_snapshot(self._node_config, self._stored, voters))
         streams = self._streams()
         streams.start()
         try:
@@ -318,6 +320,13 @@ class ForceQuorumNegotiation:
             return self._negotiate(streams)
         finally:
             streams.stop()
+
+    def _begin(self, snapshot: Snapshot) -> Bootstrap:
+        """Take part in the new log, and leave the service a note for the event history."""
+        generation = codec.decode_config(snapshot.image).quorum.generation
+        nodes = tuple(map(self._name, self._forcing.own.listed))
+        write_note(self._node_config, ForcedNote(generation=generation, nodes=nodes))
+        return _begin(self._node_config, self._bootstrap, snapshot)
 
     def _negotiate(self, streams: StreamTransport) -> Bootstrap:
         own, bootstrap, log_at_s, send_at_s = self._forcing.own, self._bootstrap, 0.0, 0.0
@@ -331,7 +340,7 @@ class ForceQuorumNegotiation:
             if snapshot is None and chosen == own.node:
                 snapshot = _initial_snapshot(self._node_config, self._stored, frozenset(own.listed))
             if snapshot is not None and bootstrap is self._bootstrap:
-                bootstrap = _begin(self._node_config, bootstrap, snapshot)
+                bootstrap = self._begin(snapshot)
                 log.warning("quorum.forced", chosen=self._name(chosen), entry=snapshot.applied - RESET_INDEX_JUMP)
                 with self._lock:
                     self._snapshot = snapshot

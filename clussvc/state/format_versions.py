@@ -25,7 +25,7 @@ from clussvc.state.updates import Batch, CreateCluster, RegisterType, SetLevel, 
 
 BASE_FORMAT: Final = FORMAT_OF_LEVEL[LEVEL_MIN]
 
-NEW_UPDATES: Final[Mapping[str, int]] = {"ReportServing": 17, "ExpectValue": 17}
+NEW_UPDATES: Final[Mapping[str, int]] = {"ReportServing": 17, "ExpectValue": 17, "SetAlertState": 17}
 """The format version that introduced each later update, by tag."""
 
 NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
@@ -75,6 +75,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "self_fencing",
         "patch_scheduled_ms",
         "outage_reported_ms",
+        "alerts",
         "certificate_expiry_ms",
         "certificates_forgotten",
     ),

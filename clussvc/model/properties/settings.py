@@ -55,12 +55,25 @@ _LOG_LEVELS: Final = {int(number): name for number, name in LOG_LEVELS.items()} 
 SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
     "Notifications": (
         Setting(
+            name="NotifyAlerts",
+            syntax="choice",
+            choices=(
+                ("auto", "on, unless NotifyEvents is set"),
+                ("on", "on"),
+                ("no-all-clear", "without all-clears"),
+                ("off", "off"),
+            ),
+            default="auto",
+            doc="Whether incidents are sent as alerts: on, no-all-clear, off, or by default auto, which is on unless "
+            "NotifyEvents is set.",
+            form_help="One message when an incident begins, and an all-clear when it ends.",
+        ),
+        Setting(
             name="NotifyEvents",
             syntax="events",
-            default="warning,error,group.moved,node.up",
-            doc="The events that cause notifications, by severity, name pattern or number. If unset: "
-            "warning,error,group.moved,node.up.",
-            form_help="The events that are sent, by severity, name or number.",
+            doc="Events that are sent as they occur, by severity, name pattern or number. They replace alerts, unless "
+            "NotifyAlerts is on.",
+            form_help="Single events to send, by severity, name or number.",
         ),
         Setting(
             name="NotifyMail",
@@ -73,7 +86,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
             syntax="webhook",
             doc="The secret URL that receives notifications as JSON, or the path of a file that holds it on every"
             " node.",
-            form_help="A URL that receives the events as JSON, or the path of a file on each node that contains one.",
+            form_help="A URL that receives notifications as JSON, or the path of a file with it on each node.",
         ),
         Setting(
             name="NotifyWebhookHeaders",
@@ -85,7 +98,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
             name="NotifyProgram",
             syntax="program",
             doc="A command that receives notifications as JSON on standard input. No shell is run.",
-            form_help="A command that receives the events as JSON on standard input.",
+            form_help="A command that receives notifications as JSON on standard input.",
         ),
         Setting(
             name="NotifyCaFile",

@@ -10,7 +10,7 @@ from typing import Final
 HISTORY: Final = {
     "audit.backup": "A backup with all keys and secrets was made.",
     "audit.certificate": "A client certificate was issued or renewed, or the CA certificate was renewed.",
-    "audit.force_quorum": "Another quorum was chosen on a node that was started with fixquorum.",
+    "audit.force_quorum": "An administrator has forced quorum.",
     "audit.console_link audit.join_token": "A sign-in link or a join token was issued.",
     "audit.database-job audit.domain-job audit.resource-job": (
         "An administrator started a job of a database, of a file server or of a plug-in."
@@ -130,6 +130,7 @@ HISTORY: Final = {
 """The events of the event history."""
 
 LOCAL: Final = {
+    "alert.firing alert.resolved alert.occurred": "The subject of an alert. It is not selected by NotifyEvents.",
     "coordinator.resigned": "The node lets another one coordinate, because its own links are poor.",
     "monitor.died": "A resource monitor has exited.",
     "monitor.isolated": "A resource was given a monitor of its own after monitors had died.",

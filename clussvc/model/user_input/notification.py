@@ -6,6 +6,7 @@ No message quotes a web hook's URL, which is often a secret.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Final
 
 from clussvc.model.reports import Severity
@@ -21,6 +22,14 @@ _SEVERITIES: Final = tuple(each.value for each in Severity)
 _ADDRESS: Final = re.compile(r"[\w.!#$%&'*+/=?^`{|}~-]+(@([\w-]+(\.[\w-]+)*|\[[\w.:]+\]))?")
 _NAMED: Final = re.compile(r'("[^"]*+"\s*+|(?<![^,;<>"@])[^,;<>"@]*+)<([^<>]*+)>')
 _HOST: Final = r"(?P<host>[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::(?P<port>[0-9]{1,5}))?"
+
+
+def alert_mode(setting: Callable[[str], str]) -> str:
+    """Return the value of NotifyAlerts that is in effect. ``setting`` reads a setting of the cluster."""
+    mode = setting("NotifyAlerts").casefold()
+    if mode in ("on", "no-all-clear", "off"):
+        return mode
+    return "off" if setting("NotifyEvents") else "on"
 
 
 def event_patterns(text: str) -> list[str]:

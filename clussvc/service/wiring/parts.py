@@ -47,6 +47,7 @@ from clussvc.service.wiring.replicated_log import ReplicatedLog
 from clussvc.service.wiring.restarter import Restarter
 from clussvc.service.wiring.shortcomings import Shortcomings
 from clussvc.service.wiring.type_workers import TypeWorkers
+from clussvc.service.workers.forced_quorum import ForcedQuorumRecorder
 from clussvc.service.workers.gap_filler import GAP_TOPIC, GapFiller
 from clussvc.service.workers.health_probe import HealthProber, count_processes, others_can_write
 from clussvc.service.workers.permits import PERMIT_TOPIC, PermitKeeper
@@ -124,11 +125,12 @@ class Parts:
             log_record=lambda entry: self.records.log_entry(entry),
             take_heartbeats=lambda: self.heartbeats.receive(),
         )
-        self.records: Records = Records(self.runtime, self._flags, self.health_probe)
+        self.records: Records = Records(self.runtime, self._flags, self.health_probe, lambda: self.backend.view())
+        self.forced_quorum = ForcedQuorumRecorder(file, self.runtime)
 
     def _open_backend(self, bootstrap: Bootstrap) -> None:
         file = self._node_config
-        self.backend = AdminBackend(self.runtime, file, self._clock, self._flags.observer_flag)
+        self.backend: AdminBackend = AdminBackend(self.runtime, file, self._clock, self._flags.observer_flag)
         self._keys = KeyManager(file, lambda ring: self.credentials.use(ring))
         self._issuer = Issuer(self.backend, read_authority(file.keys, file.cluster_id), self._clock)
         self.join_handler = JoinHandler(access=self.backend, keys=self._keys.locked, clock=self._clock)

@@ -1,4 +1,4 @@
-"""Notifications (alerts): sends events to the hooks configured in the cluster's private properties.
+"""Notifications: sends alerts and selected events to the hooks configured in the cluster's private properties.
 
 See docs/operations/monitoring.md. Each hook has a bounded queue, and a thread while the queue is not empty. Each
 attempt is a process with a timeout, so a hung hook delays only itself.
@@ -27,7 +27,11 @@ from typing import Any, Final
 import structlog
 
 from clussvc.admin.views.dto import event_of
+from clussvc.api.requests import encoded
+from clussvc.diagnostics.alerts.messages import Alert
+from clussvc.diagnostics.alerts.policy import is_about_unused_default_group
 from clussvc.model.config import Config
+from clussvc.model.facts.alerts import NotificationsLost, NotificationTest
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.user_input.channel_settings import CA_FILE, hook_settings
@@ -38,11 +42,10 @@ from clussvc.state.object_values import secret_texts
 from clussvc.system.service_log.system_log import SOCKETS, to_system_log
 
 HOOKS: Final = ("NotifyProgram", "NotifyMail", "NotifyWebhook")
-DEFAULT_EVENTS: Final = "warning,error,group.moved,node.up"
 WAITING_MAX: Final = 1_000
 DELIVERY_TIMEOUT_S: Final = 30.0
 ATTEMPT_DELAYS_S: Final = (1.0, 10.0, 60.0)
-"""Delay before each attempt. The first one lets a failover finish and collects its events."""
+"""Delay before each attempt. The first one collects the events of a failover, and an alert skips it."""
 
 log = structlog.get_logger()
 
@@ -56,8 +59,10 @@ class Notifier:
         self._failing: dict[str, tuple[object, str]] = {}
         """For each hook whose latest delivery lost events: its settings at that time, and a description."""
         self._dropped: dict[str, int] = dict.fromkeys(HOOKS, 0)
-        self._lock = threading.Lock()
-        self._waiting: dict[str, deque[HistoryEntry]] = {}
+        self._lock = threading.Condition()
+        self._waiting: dict[str, deque[HistoryEntry | Alert]] = {}
+        self._untried: set[str] = set()
+        """The hooks with an alert that has had no attempt yet."""
         self._config: Config | None = None
 
     def submit(self, config: Config, entry: HistoryEntry, *, is_sender: bool) -> None:
@@ -66,24 +71,39 @@ class Notifier:
         logs = config.setting("EventLog").casefold() or ("journald" if "JOURNAL_STREAM" in os.environ else "")
         for kind in (each for each in SOCKETS if each in logs):
             to_system_log(kind, record, entry.cursor)
-        is_sender = is_sender and not _is_about_unused_default_group(config, entry)
-        hooks = [each for each in HOOKS if is_sender and config.setting(each)]
-        wanted = event_patterns(config.setting("NotifyEvents") or DEFAULT_EVENTS) if hooks else []
-        if any(fnmatch.filter((record.name, record.severity.value, str(record.event_id)), each) for each in wanted):
-            with self._lock:
-                for hook in hooks:
-                    if hook not in self._waiting:
-                        self._waiting[hook] = deque(maxlen=WAITING_MAX)
-                        threading.Thread(target=self._work, args=(hook,), name=hook, daemon=True).start()
-                    self._dropped[hook] += len(self._waiting[hook]) == WAITING_MAX
-                    self._waiting[hook].append(entry)
+        wanted = event_patterns(config.setting("NotifyEvents")) if is_sender else []
+        names = (record.name, record.severity.value, str(record.event_id))
+        is_wanted = any(fnmatch.filter(names, pattern) for pattern in wanted)
+        if is_wanted and not is_about_unused_default_group(config, record):
+            self._queue(config, entry)
+
+    def send_alert(self, config: Config, alert: Alert) -> None:
+        """Queue an alert for the hooks."""
+        self._config = config
+        self._queue(config, alert)
+
+    def wait_attempted(self, timeout_s: float) -> None:
+        """Wait until each queued alert has had its first attempt, or the timeout expires."""
+        with self._lock:
+            self._lock.wait_for(lambda: not self._untried, timeout_s)
+
+    def _queue(self, config: Config, item: HistoryEntry | Alert) -> None:
+        with self._lock:
+            for hook in filter(config.setting, HOOKS):
+                if hook not in self._waiting:
+                    self._waiting[hook] = deque(maxlen=WAITING_MAX)
+                    threading.Thread(target=self._work, args=(hook,), name=hook, daemon=True).start()
+                self._dropped[hook] += len(self._waiting[hook]) == WAITING_MAX
+                self._waiting[hook].append(item)
+                if isinstance(item, Alert):
+                    self._untried.add(hook)
 
     def send_test(self, config: Config, node: str, author: Author) -> dict[str, str]:
         """Send a test event to all configured hooks at once, with one attempt each, and wait for them.
 
         Returns each hook's error without secrets, or an empty string. A success ends the hook's warning.
         """
-        message = f"This is a test notification from {node}, requested by {author.who}. No action is needed."
+        message = NotificationTest(node=node, who=author.who)
         record = Record(
             name="notification.test", message=message, kind="cluster", object=config.name, node=node, author=author
         )
@@ -111,24 +131,44 @@ class Notifier:
 
     def _work(self, hook: str) -> None:
         while True:
-            entries: list[HistoryEntry] = []
-            reason = ""
-            for pause_s in ATTEMPT_DELAYS_S:
+            with self._lock:
+                waiting = self._waiting[hook]
+                if not waiting:
+                    del self._waiting[hook]
+                    return
+                alert = waiting[0] if isinstance(waiting[0], Alert) else None
+                if alert is not None:
+                    waiting.popleft()
+            self._conclude(hook, self._send(hook, alert))
+
+    def _send(self, hook: str, alert: Alert | None) -> str:
+        """Deliver an alert, or else the events that wait before the next one. Returns the last error, if any."""
+        entries = [] if alert is None else [_event_of_alert(self._config, alert), *alert.events]
+        reason = ""
+        for attempt, pause_s in enumerate(ATTEMPT_DELAYS_S):
+            if alert is None or attempt:
                 time.sleep(pause_s)
-                with self._lock:
-                    entries += self._waiting[hook]
-                    self._dropped[hook] += max(0, len(entries) - WAITING_MAX)
-                    entries = entries[-WAITING_MAX:]
-                    self._waiting[hook].clear()
-                    if not entries:
-                        del self._waiting[hook]
-                        return
-                reason, final = self._attempt(hook, entries)
-                if reason:
-                    log.warning("hook.failed", because=f"{hook}: {reason}", events=len(entries))
-                if final:
-                    break
-            self._conclude(hook, reason)
+            if alert is None:
+                entries = self._with_waiting_events(hook, entries)
+            reason, final = self._attempt(hook, entries, alert) if entries else ("", True)
+            with self._lock:
+                if not any(isinstance(item, Alert) for item in self._waiting[hook]):
+                    self._untried.discard(hook)
+                    self._lock.notify_all()
+            if reason:
+                log.warning("hook.failed", because=f"{hook}: {reason}", events=len(entries))
+            if final:
+                break
+        return reason
+
+    def _with_waiting_events(self, hook: str, entries: list[HistoryEntry]) -> list[HistoryEntry]:
+        with self._lock:
+            waiting = self._waiting[hook]
+            while waiting and isinstance(entry := waiting[0], HistoryEntry):
+                entries.append(entry)
+                waiting.popleft()
+            self._dropped[hook] += max(0, len(entries) - WAITING_MAX)
+        return entries[-WAITING_MAX:]
 
     def _conclude(self, hook: str, reason: str) -> None:
         """Record the result of a delivery. Only the first loss of a series is reported, since the report is an event
@@ -141,26 +181,35 @@ class Notifier:
             self._failing.pop(hook, None)
             return
         settings, known = _settings(self._config, hook), self._failing.get(hook)
-        text = f"{hook} has lost notifications: {without_secrets(reason, secret_texts(self._config))}".replace(
-            "; ", ", "
-        )
+        clauses = without_secrets(reason, secret_texts(self._config)).split(";")  # A semicolon precedes the remedy.
+        text = NotificationsLost(hook=hook, reason=",".join(clauses))
         self._failing[hook] = settings, text
         if known is None or known[0] != settings:
             self._report(text)
 
-    def _attempt(self, hook: str, entries: list[HistoryEntry]) -> tuple[str, bool]:
+    def _attempt(self, hook: str, entries: list[HistoryEntry], alert: Alert | None) -> tuple[str, bool]:
         """Try one delivery. Returns the error, if any, and whether to stop retrying."""
         config = self._config
         if config is None or not config.setting(hook):
             return "", True
-        return _deliver(config, hook, entries)
+        return _deliver(config, hook, entries, alert)
 
 
-def _deliver(config: Config, hook: str, entries: list[HistoryEntry]) -> tuple[str, bool]:
+def _deliver(config: Config, hook: str, entries: list[HistoryEntry], alert: Alert | None = None) -> tuple[str, bool]:
     """Run the delivery process once. Returns the error, if any, and whether another attempt would be wrong."""
     order: dict[str, Any] = {"hook": hook, "target": config.setting(hook), "cluster": config.name}
     order |= {"events": [event_of(each) for each in entries], "mail_server": config.setting("NotifyMailServer")}
     order["settings"] = hook_settings(config.private, hook)
+    if alert is not None:
+        order["alert"] = {
+            "subject": alert.subject,
+            "state": alert.state.value,
+            "incident": alert.incident,
+            "severity": alert.severity.value,
+            "began_ms": alert.began_ms,
+            "problems": [encoded(problem) for problem in alert.problems],
+            "omitted": alert.omitted,
+        }
     argv, pipe = [sys.executable, "-m", "clussvc.service.hook_main"], subprocess.PIPE
     try:
         with subprocess.Popen(argv, stdin=pipe, stderr=pipe, text=True, start_new_session=True) as process:
@@ -176,10 +225,12 @@ def _deliver(config: Config, hook: str, entries: list[HistoryEntry]) -> tuple[st
     return stderr_text.strip() or "it was killed", process.returncode == PARTLY_DELIVERED
 
 
-def _is_about_unused_default_group(config: Config, entry: HistoryEntry) -> bool:
-    """Return whether the event is a move of the built-in group while it has no resources, which concerns nobody."""
-    group = config.group_named(entry.record.object) if entry.record.name == "group.moved" else None
-    return group is not None and group.id == config.default_group and not any(config.resources_of(group.id))
+def _event_of_alert(config: Config | None, alert: Alert) -> HistoryEntry:
+    """Return the subject as an event, for receivers that read only ``events``."""
+    cluster = "" if config is None else config.name
+    name = f"alert.{alert.state}"
+    record = Record(name=name, message=alert.subject, kind="cluster", object=cluster, severity=alert.severity)
+    return HistoryEntry(cursor=0, at_ms=alert.at_ms, record=record)
 
 
 def _settings(config: Config, hook: str) -> object:

@@ -60,6 +60,7 @@ from clussvc.state.updates import (
     CreateCluster,
     RecordUndo,
     Rename,
+    SetAlertState,
     SetClusterProperties,
     SetLevel,
 )
@@ -302,3 +303,8 @@ def record_undo(config: Config, update: RecordUndo) -> Result:
     """Add the event of a completed undo. The configuration is changed by the other updates of the batch."""
     events = event_records(UNDO_EVENT, ChangeUndone(change=update.event), kind="cluster", subject=config.name)
     return Accepted(config=config, records=() if update.partial else events)
+
+
+def set_alert_state(config: Config, update: SetAlertState) -> Result:
+    """Replace the open incidents. There is no event, because each alert has its own."""
+    return Accepted(config=replace(config, alerts=update.state.bounded()))

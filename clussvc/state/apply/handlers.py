@@ -114,6 +114,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.Rename: cluster.rename,
     updates.RecordUndo: cluster.record_undo,
     updates.ExpectValue: expect_value,
+    updates.SetAlertState: cluster.set_alert_state,
     updates.SetLevel: cluster.set_level,
     updates.SetQuorum: change.set_quorum,
     updates.SetWitness: witness.set_witness,

@@ -34,6 +34,7 @@ from clussvc.state.updates.cluster import (
     ExpectValue,
     RecordUndo,
     Rename,
+    SetAlertState,
     SetClusterProperties,
     SetLevel,
 )
@@ -172,6 +173,7 @@ Update = (
     | RecordAudit
     | RecordUndo
     | ExpectValue
+    | SetAlertState
     | SetCheckpoints
     | SaveCheckpoint
     | CreateCluster

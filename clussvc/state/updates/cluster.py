@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.ids import GroupId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.outages.open_incidents import AlertState
 from clussvc.model.quorum import Quorum
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.tags import tagged
@@ -107,3 +108,11 @@ class ExpectValue:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdoptDefaults:
     """Give the objects from before an upgrade the defaults of the cluster's functional level."""
+
+
+@tagged("SetAlertState")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetAlertState:
+    """Store what the coordinator has alerted on."""
+
+    state: AlertState

@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
+from clussvc.model.user_input.notification import alert_mode
 from clussvc.plugin.commands import secret_values
 from clussvc.plugin.commands.declaration import argument, change, query
 from clussvc.plugin.commands.kinds import PROPERTY
@@ -19,6 +20,11 @@ from cluster_cli.commands import properties
 PREFIX: Final = "Notify"
 NOT_DELIVERED: Final = 31
 """ERROR_GEN_FAILURE."""
+_ALERT_MODES: Final = {
+    "on": "Alerts are on, with all-clears.",
+    "no-all-clear": "Alerts are on, without all-clears.",
+    "off": "Alerts are off. To turn them on, run: cluster notification set Alerts=on",
+}
 
 
 @query("notification show")
@@ -26,7 +32,11 @@ def show(session: Session) -> Screen:
     """Show the notification settings."""
     rows = [row for row in properties.Properties(session, "cluster").rows() if _has_prefix(row["name"])]
     table = layout.table(("PROPERTY", "VALUE"), [(row["name"], row["text"]) for row in rows], session.paint)
-    return Screen(text="\n".join(table) if rows else "No notifications are configured.", data=rows)
+    if not rows:
+        return Screen(text="No notifications are configured.", data=rows)
+    values = {row["name"].casefold(): row["text"] for row in rows}
+    mode = alert_mode(lambda name: values.get(name.casefold(), ""))
+    return Screen(text="\n".join([*table, "", _ALERT_MODES[mode]]), data=rows)
 
 
 @change("notification set")

@@ -11,6 +11,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.diagnostics.alerts.messages import Alert, AlertStage
+from clussvc.model.problems import Health, Problem
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.service.main import main
@@ -35,7 +37,10 @@ def complaints(monkeypatch):
 
 
 def tell(*entries, **properties):
-    made, config = notifications.Notifier(), replace(cluster(), private={"EventLog": "none", **properties})
+    made, config = (
+        notifications.Notifier(),
+        replace(cluster(), private={"EventLog": "none", "NotifyEvents": "error", **properties}),
+    )
     for entry in entries:
         made.submit(config, entry, is_sender=True)
 
@@ -63,13 +68,41 @@ def test_a_webhook_is_retried_and_gets_only_selected_events(tmp_path, complaints
     assert "503" in complaints.get_nowait()["because"]
 
 
+def test_an_alert_is_one_message_that_keeps_the_keys_of_release_0_5(tmp_path):
+    problem = Problem(
+        code="node-down", health=Health.DEGRADED, kind="node", object="N1", cause="a\nb", next_step="Look."
+    )
+    alert = Alert(
+        incident="1a",
+        state=AlertStage.FIRING,
+        subject="N1 is down",
+        severity=Severity.ERROR,
+        began_ms=0,
+        at_ms=0,
+        problems=(problem,),
+        events=(FAILED,),
+    )
+    sent, notifier = tmp_path / "sent", notifications.Notifier()
+    config = replace(cluster(), private={"EventLog": "none", "NotifyProgram": f"sh -c '(cat; echo) >>{sent}'"})
+    notifier.submit(config, FAILED, is_sender=True)
+    notifier.send_alert(config, alert)
+    notifier.send_alert(config, replace(alert, state=AlertStage.RESOLVED, problems=(), events=()))
+    notifier.wait_attempted(60)
+
+    begin, end = map(json.loads, sent.read_text().splitlines())
+    assert (begin["cluster"], begin["subject"], begin["incident"]) == (config.name, "N1 is down", "1a")
+    assert [event["name"] for event in begin["events"]] == ["alert.firing", "resource.failed"]
+    assert (begin["problems"][0]["code"], end["state"], end["problems"]) == ("node-down", "resolved", [])
+    assert "a\n  b" in begin["text"] and "\N{REPLACEMENT CHARACTER}" not in begin["text"]
+
+
 def test_moves_of_the_built_in_group_are_sent_only_if_it_has_resources(tmp_path):
     empty = replace(cluster(group("Core", 1)), default_group="Core")
     used = replace(cluster(group("Core", 1), resource("IP", "Core")), default_group="Core")
     notifier, sent = notifications.Notifier(), tmp_path / "sent"
     for config, message in ((empty, "moved while empty"), (used, "moved with a resource")):
         record = Record(name="group.moved", message=message, kind="group", object="Core")
-        private = {"EventLog": "none", "NotifyProgram": f"sh -c 'cat >>{sent}'"}
+        private = {"EventLog": "none", "NotifyEvents": "group.moved", "NotifyProgram": f"sh -c 'cat >>{sent}'"}
         notifier.submit(replace(config, private=private), replace(FAILED, record=record), is_sender=True)
 
     eventually(lambda: sent.exists() and "moved with a resource" in sent.read_text(), "the program has run")

@@ -26,6 +26,15 @@ def group_names(cluster: Cluster, on: Node) -> set[str]:
     return {group["name"] for group in cluster.query("group", on=on) or ()}
 
 
+def assert_one_forced_quorum(cluster: Cluster, on: Node) -> None:
+    def recorded() -> list[str]:
+        events = cluster.query("events", "/level:warning", "/limit:1000", on=on)["events"]
+        return [event["name"] for event in events if event["name"] == "audit.force_quorum"]
+
+    eventually(recorded, "the forced quorum is in the history")
+    assert len(recorded()) == 1
+
+
 def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) -> None:
     """Until the log is renewed, the node neither votes nor is a member. Afterwards it is up to date and its vote
     counts.
@@ -81,6 +90,7 @@ def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster)
     eventually(lambda: cluster.owner(on=third) is not first, "the group runs on another node", timeout_s=60)
     assert "LATE" in group_names(cluster, second)
     cluster.command("group", "GOES ON", "/create", on=second)
+    assert_one_forced_quorum(cluster, second)
 
     first.boot()
     first.start_service()
@@ -119,6 +129,7 @@ def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path)
         second.start_service("/forcequorum:NODE2")
         cluster.wait_group("NODE2", on=second)
         assert "these nodes are already the voters" in second.log.read_text()
+        assert_one_forced_quorum(cluster, second)
 
         first.start_service()
         cluster.wait_all_up()

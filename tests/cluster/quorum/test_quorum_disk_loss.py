@@ -158,6 +158,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     eventually(lambda: both in output(second, "/quorum"), "both use the new disk")
     assert "AFTER-COPY" in groups(formed, second)
     assert "new.disk" in output(second, "/quorum")
+    assert len(formed.query("events", "/kind:audit.force_quorum", on=first)["events"]) == 1
 
 
 def test_without_systemd_a_special_start_replaces_the_running_service(formed: Cluster) -> None:

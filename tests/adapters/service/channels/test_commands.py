@@ -58,6 +58,16 @@ def test_each_failure_is_reported_without_secrets(cluster, tmp_path):
         assert "failed for NotifyMail, NotifyWebhook" in linux_style(cluster, "notification test", status=1)
 
 
+def test_the_alert_setting_is_checked_shown_exported_and_applied(cluster, tmp_path):
+    assert "no-all-clear" in cluster("/priv NotifyAlerts=sometimes", status=87)
+    linux_style(cluster, "notification set Alerts=no-all-clear")
+    assert "no-all-clear" in linux_style(cluster, "notification show")
+    (tmp_path / "c.yaml").write_text(linux_style(cluster, "config export"))
+    linux_style(cluster, "notification unset Alerts")
+    linux_style(cluster, f"config apply {tmp_path}/c.yaml")
+    assert cluster.access.config().setting("NotifyAlerts") == "no-all-clear"
+
+
 def test_there_must_be_something_to_test(cluster):
     assert "No notifications are configured" in cluster("/testnotification", status=1168 & 0xFF)
     assert "/whatif" in cluster("/testnotification /whatif", status=87)
@@ -73,7 +83,8 @@ def test_a_successful_test_ends_the_warning_about_lost_notifications(monkeypatch
     monkeypatch.setattr(notifications, "ATTEMPT_DELAYS_S", (0,))
     notifier = notifications.Notifier()
     with web_server(status=503) as web:
-        config = replace(samples.cluster(), private={"EventLog": "none", "NotifyWebhook": f"http://{web.address}/"})
+        private = {"EventLog": "none", "NotifyEvents": "error", "NotifyWebhook": f"http://{web.address}/"}
+        config = replace(samples.cluster(), private=private)
         notifier.submit(config, FAILED, is_sender=True)
         wait_until(lambda: [*notifier.problems(config)])
         web.status = 200

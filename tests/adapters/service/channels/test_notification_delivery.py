@@ -89,6 +89,7 @@ def test_every_recipient_gets_the_mail_and_a_refused_one_is_reported(monkeypatch
         server.settimeout(60)
         relay = f"127.0.0.1:{server.getsockname()[1]}"
         private = {"EventLog": "none", "NotifyMail": "a@x.test; gone@x.test c@x.test", "NotifyMailServer": relay}
+        private["NotifyEvents"] = "error"
         config = replace(cluster(), private=private)
         made.submit(config, FAILED, is_sender=True)
         recipients, mail = relay_one_mail(server)

@@ -19,6 +19,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.networks import Interface
 from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.outages.interruptions import Interruption
+from clussvc.model.outages.open_incidents import AlertState
 from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, Record
@@ -131,6 +132,7 @@ from clussvc.state.updates import (
     SaveCheckpoint,
     SaveOperation,
     ServingGap,
+    SetAlertState,
     SetAllOwners,
     SetAlternatives,
     SetCheckpoints,
@@ -281,6 +283,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(RecordCertificate, name=st.just("ann"), key=st.just("a"), role=st.just(""), expires_ms=st.integers(1, 3)),
     st.builds(RecordAudit, action=st.just("backup"), message=st.just("A backup was made."), node=st.just(1)),
     st.builds(CreateApiToken, token=st.builds(ApiToken, name=st.sampled_from("ab"), expires_ms=SMALL)),
+    st.builds(SetAlertState, state=st.builds(AlertState, cursor=SMALL)),
     st.builds(RevokeApiToken, name=st.sampled_from("ab")),
     st.builds(RevokeCertificate, name=st.just("ann"), key=st.sampled_from(["", "a"])),
     st.builds(SetQuorum, kind=st.none() | st.sampled_from(QuorumKind), max_log_kb=SMALL),
