@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.fencing import DeviceDisabled, FenceRequested, PoweredOffByHand, StillSendsHeartbeats
 from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -228,7 +229,7 @@ class Fenced:
 
 def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
     """Power off a node with the first fencing level that succeeds, or report why all failed."""
-    reason = f"{author.who} requested it"
+    reason = FenceRequested(who=author.who)
     failures: list[str] = []
     for level in fence_levels(config, node.id):
         name = level_name(level)
@@ -250,12 +251,12 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
             continue
         duration_ms = monotonic_ms() - ordered_ms
         if node.up and not _stops_or_restarts(access, config, node):
-            failures.append(f"{name}: it reported {node.name} as off, but {node.name} still sends heartbeats")
+            failures.append(StillSendsHeartbeats(device=name, node=node.name))
             continue
-        because = f"fence device {name} powered it off at an administrator's request"
+        because = PoweredOffByHand(device=name)
         down = fenced_update(node, because, duration_ms)
         return Fenced(node=node.name, level=name, update=down)
-    failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
+    failures += [DeviceDisabled(device=device.name) for device in disabled_devices(config, node.id)]
     message = Message(
         "Node {node} could not be fenced: {failures}. Power it off yourself and confirm that with '{command}'.",
         node=node.name,

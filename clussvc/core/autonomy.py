@@ -9,6 +9,7 @@ from clussvc.groups.autonomy.held import HeldInstances, Standing
 from clussvc.groups.owner.owned_groups import OwnedGroups
 from clussvc.groups.resources.monitor_session import MonitorSession
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.events import NodeStartsAlone
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import KILLED_KEY, WarningChanged
 from clussvc.model.states import ResourceState
@@ -43,7 +44,7 @@ class Autonomy:
             return
         self._publish(config, groups)
         for key in sorted(self.held.detached - before):
-            message = f"{self._context.name} takes {config.groups[key].name} from its stored configuration."
+            message = NodeStartsAlone(node=self._context.name, group=config.groups[key].name)
             self._context.log("node.starts-alone", message, 0)
         for key, detached_ms in self.held.returned.items():
             self._report_return(config, key, groups, detached_ms)

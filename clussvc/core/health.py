@@ -17,6 +17,9 @@ from clussvc.core.resources import LocalResources
 from clussvc.groups.planning.indispensable import is_indispensable
 from clussvc.model.config import Config
 from clussvc.model.facts.nodes.down import Withdrew
+from clussvc.model.facts.nodes.events import NodeCatchingUp, NodeTrouble
+from clussvc.model.facts.nodes.health import Cloned, NeedsUpgrade, SecondMachine, Unhealthy, WasUnhealthy, own_fault
+from clussvc.model.facts.nodes.phases import CatchingUp
 from clussvc.model.facts.nodes.releasing import Withdrawing
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Severity
@@ -29,7 +32,7 @@ from clussvc.quorum.membership.link_diagnosis import (
     diagnose_self,
     unhealthy_nodes,
 )
-from clussvc.quorum.membership.links.description import NodeLabel, describe_clone
+from clussvc.quorum.membership.links.description import NodeLabel
 from clussvc.quorum.membership.links.history import LinkHistory
 from clussvc.quorum.membership.links.matrix import lost_after_ms
 from clussvc.quorum.membership.links.working_set import settle_ms
@@ -98,7 +101,7 @@ class HealthSupervisor:
             return ""
         index = self._read_index if is_reading else context.index
         newest = max([context.index, *(heartbeat.index for heartbeat in self.links.matrix.heard.values())])
-        return f"catching up with the replicated log (entry {index} of {newest})" if index < newest else ""
+        return CatchingUp(entry=index, newest=newest) if index < newest else ""
 
     def _log_catching_up(self) -> None:
         """Log it once, and only if it lasts."""
@@ -109,7 +112,7 @@ class HealthSupervisor:
         elif progress:
             self._checks_behind += 1
             if self._checks_behind == 2:
-                context.log("node.catching-up", f"This node is {progress}.", 0)
+                context.log("node.catching-up", NodeCatchingUp(node=context.name, progress=progress), 0)
 
     @property
     def announced_fault(self) -> HealthFault:
@@ -180,8 +183,8 @@ class HealthSupervisor:
         if summary := self.diagnosis.summary():
             return summary
         if self.fault is HealthFault.NONE:  # It has ended since the withdrawal.
-            return "it was unhealthy"
-        return f"it is unhealthy: {self.fault.value}"
+            return WasUnhealthy()
+        return Unhealthy(node=self._context.name, fault=own_fault(self.fault))
 
     def _survivor_quorum(self) -> SurvivorQuorum:
         config = self._context.config
@@ -268,7 +271,7 @@ class HealthSupervisor:
             assert heartbeat is not None
             if self._outdated_boots.get(node) != heartbeat.boot:
                 self._outdated_boots[node] = heartbeat.boot
-                text = f"{config.node_name(node)} is not admitted, because {reason}. Upgrade clussvc on it"
+                text = NeedsUpgrade(node=config.node_name(node), because=reason)
                 self._report(ReportNodeFault(node=node, because=text))
 
     def _report_clones(self, labels: Mapping[NodeId, NodeLabel]) -> None:
@@ -276,7 +279,8 @@ class HealthSupervisor:
         context, clones = self._context, self.own.probe.clones
         for node in sorted(clones.keys() & labels.keys() - self._known_clones):
             if context.node == min(self.heard - {node}, default=node):
-                text = f"{labels[node].name} was cloned: {describe_clone(labels[node].name, clones[node])}"
+                name = labels[node].name
+                text = Cloned(node=name, clone=SecondMachine(node=name, mac=clones[node]))
                 self._report(ReportNodeFault(node=node, because=text), as_follower=context.phase is NodePhase.MEMBER)
         self._known_clones = set(clones)
 
@@ -286,7 +290,7 @@ class HealthSupervisor:
         if (context.leader.here or as_follower) and is_known and len(self._events) < EVENTS_MAX:
             self._events.append(event)
         else:
-            context.log("node.trouble", f"{event.because}.", 0, Severity.WARNING)
+            context.log("node.trouble", NodeTrouble(because=event.because), 0, Severity.WARNING)
 
     def _propose_event(self) -> None:
         """Propose the oldest event under one request id until the log has answered."""

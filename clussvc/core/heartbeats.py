@@ -6,6 +6,7 @@ from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.quorum import QuorumState
+from clussvc.model.facts.nodes.timing import ProfileTooFast, TimingReverting
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
@@ -103,9 +104,9 @@ class HeartbeatControl:
         context, trial = self._context, self._trial
         if not trial.running:
             return
-        reason = f"{context.name} cannot keep its lease with timing profile {context.timing.profile}, so it is reverted"
+        reason = ProfileTooFast(node=context.name, profile=context.timing.profile)
         if trial.observe(context.timing, self._quorum.until_ms(), context.now_ms):
-            context.log("timing.reverting", f"{reason}.", 0, Severity.WARNING)
+            context.log("timing.reverting", TimingReverting(because=reason), 0, Severity.WARNING)
             context.actions.append(UseTiming(timing=trial.log_timing(context.timing)))
         if previous := trial.timing_to_propose(context.now_ms):
             # The previous timing may have the longer lease and yet the shorter release budget.

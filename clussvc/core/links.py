@@ -13,6 +13,8 @@ from clussvc.core.quorum import QuorumState
 from clussvc.groups.planning.indispensable import holds_movable_group, is_indispensable
 from clussvc.model.config import Config
 from clussvc.model.facts.nodes.down import CannotRejoin
+from clussvc.model.facts.nodes.events import CoordinatorResigned
+from clussvc.model.facts.nodes.links import LinksJustRecovered, TooFewHeartbeats
 from clussvc.model.facts.nodes.releasing import ReportedDown
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
@@ -129,7 +131,7 @@ class LinkSupervisor:
         context = self._context
         cut_off = self.cut_off.current(context.timing, context.now_ms)
         waiting = self._probation.waiting(cut_off, context.now_ms) & config.nodes.keys()
-        unfit = {node: "its links have only just recovered" for node in waiting if not config.nodes[node].up}
+        unfit: dict[NodeId, str] = {node: LinksJustRecovered() for node in waiting if not config.nodes[node].up}
         return unfit | {node: self._describe(config, node) for node in cut_off}
 
     def _find_stranded(self, config: Config) -> frozenset[NodeId]:
@@ -317,8 +319,9 @@ class LinkSupervisor:
                 self._tried.add(handover.successor)
             self._resigning_until_ms = now_ms + withdraw_after_ms(context.timing)
             context.actions.append(ResignLeadership(successor=handover.successor))
-            successor = config.node_name(handover.successor) if handover.successor is not None else "another node"
-            because = self._describe(config, context.node) or "it receives too few heartbeats"
-            context.log("coordinator.resigned", f"{context.name} lets {successor} coordinate: {because}.", 0)
+            successor = config.node_name(handover.successor) if handover.successor is not None else ""
+            because = self._describe(config, context.node) or TooFewHeartbeats()
+            message = CoordinatorResigned(node=context.name, successor=successor, because=because)
+            context.log(message.code, message, 0)
             return True
         return handover.urgent and waited_ms < withdraw_after_ms(context.timing)

@@ -86,6 +86,11 @@ from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsu
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model import reports
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.combining import all_of
+from clussvc.model.facts.nodes.devices import DiskUnusable
+from clussvc.model.facts.nodes.events import NodeJoined, NodeReleasing, NodeStoodDown
+from clussvc.model.facts.nodes.phases import AwaitsConfiguration, AwaitsMajority, AwaitsNewLog, AwaitsQuorumDisk
 from clussvc.model.facts.nodes.releasing import StopWasRequested
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import OpenOutage
@@ -375,19 +380,21 @@ class NodeCore:
     def _describe_phase(self) -> str:
         """Describe why the node is in its phase and what it is waiting for."""
         context, access = self._context, self._quorum.access
-        missing = "a majority" if self._quorum.disk is None else "the quorum disk or its owner"
-        missing = missing if context.config is not None else "the configuration of the cluster"
-        missing = "a new Raft log" if self._health.lost_log else missing
         problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
         if context.phase is NodePhase.ASKING and access.disk_problem:
-            problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
+            problems = all_of(problems, DiskUnusable(node=context.name, problem=access.disk_problem))
         problems = self._tie.breaker.describe(context.now_ms) or problems
-        phase = context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
-        progress = self._health.describe_catching_up()
-        if progress:
-            phase = "; ".join(filter(None, (context.admission.note, f"it is {progress}", problems)))
+        monitors = self._resources.monitors.unready(context.config)
+        wait = self._health.describe_catching_up() or context.admission.describe_wait(monitors, self._lease_obstacle)
         fault = self._network.fault if context.phase is NodePhase.ASKING else ""
-        return "; ".join(filter(None, (fault, phase)))
+        return all_of(fault, context.admission.note, wait, problems)
+
+    def _lease_obstacle(self) -> Fact:
+        if self._health.lost_log:
+            return AwaitsNewLog()
+        if self._context.config is None:
+            return AwaitsConfiguration()
+        return AwaitsMajority() if self._quorum.disk is None else AwaitsQuorumDisk()
 
     # --- in-place restart (docs/decisions/membership.md) --------------------------------------------------------------
 
@@ -708,7 +715,7 @@ class NodeCore:
         self._resources.begin_incarnation(context.config)
         self._network.admitted()
         context.actions.append(PrepareLastWill(incarnation=incarnation))
-        context.log("node.admitted", f"{context.name} has joined the cluster.", 1062)
+        context.log("node.admitted", NodeJoined(node=context.name), 1062)
 
     def _release(self, reason: str, *, suspend: bool = False, planned: bool = False) -> None:
         """End this incarnation and terminate all resources. The node then requests admission again, or stops.
@@ -717,12 +724,12 @@ class NodeCore:
         """
         context = self._context
         suspend = suspend and not context.admission.stop_wanted
-        scope = "the resources that need quorum" if self._resources.autonomy.held else "all its resources"
-        action = "suspending or terminating" if suspend else "terminating"
+        keeps_some = bool(self._resources.autonomy.held)
         if planned:
-            context.log("node.releasing", f"{context.name} has stopped {scope}: {reason}.", 0)
+            context.log("node.releasing", NodeStoodDown(node=context.name, because=reason, keeps_some=keeps_some), 0)
         else:
-            context.log("node.releasing", f"{context.name} is {action} {scope}: {reason}.", 1177, Severity.WARNING)
+            message = NodeReleasing(node=context.name, because=reason, may_suspend=suspend, keeps_some=keeps_some)
+            context.log("node.releasing", message, 1177, Severity.WARNING)
         self._outages.begin(reason, self._timing.stalled_from_ms, planned=planned)
         context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
         self._resources.end_incarnation(reason, suspend=suspend, stalled_from_ms=self._timing.stalled_from_ms)

@@ -8,6 +8,7 @@ from clussvc.core.actions import PeerAddress, PingNetworks, SendQuorumChange, Se
 from clussvc.core.context import NodeContext
 from clussvc.core.events import InterfacesChanged, PeerMoved
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.events import AddressesRefused
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, Severity
@@ -164,9 +165,7 @@ class PeerNetwork:
     def addresses_refused(self, config: Config, refusal: Report) -> None:
         """Log that this node's addresses were refused, and stop proposing them until the networks change."""
         self._addresses.refused(config)
-        message = (
-            f"The addresses in the node configuration file of {self._context.name} cannot be used: {refusal.message}"
-        )
+        message = AddressesRefused(node=self._context.name, refusal=str(refusal.message))
         self._context.log("node.addresses-refused", message, 0, Severity.ERROR)
 
     def report_interfaces(self, config: Config) -> None:

@@ -10,6 +10,8 @@ from dataclasses import replace
 from clussvc.core.actions import ReleaseQuorumDisk, SeekQuorumDisk, UseQuorum, UseWitnessDecision, WatchWitness
 from clussvc.core.context import NodeContext
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.devices import DiskRewrittenByOwner
+from clussvc.model.facts.nodes.quorum import DiskNoLongerOwned, DiskOwned, DiskWasRewritten, WitnessLost, WitnessReached
 from clussvc.model.facts.nodes.releasing import DiskHasRival, DiskOwnerSilent, DiskYielded, OwnDiskLost, VotesMissing
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -219,12 +221,10 @@ class QuorumState:
         disk.handle(event, context.table, context.now_ms)
         if acquired:
             self._owned_from_ms = context.now_ms
-            context.log("quorum.owned", f"{context.name} owns the quorum disk.", 1560)
+            context.log("quorum.owned", DiskOwned(node=context.name), 1560)
         elif isinstance(event, DiskLost):
             severity = Severity.WARNING if context.phase is NodePhase.MEMBER else Severity.INFORMATION
-            context.log(
-                "quorum.lost", f"{context.name} no longer owns the quorum disk: {event.because}.", 1038, severity
-            )
+            context.log("quorum.lost", DiskNoLongerOwned(node=context.name, because=event.because), 1038, severity)
         return acquired
 
     def disk_checked(self, event: DiskChecked | DiskPathsChecked | DiskRewritten) -> None:
@@ -237,8 +237,8 @@ class QuorumState:
             if change := self.access.record_disk_check(event.problem, context.name):
                 context.log(*change)
             return
-        text = f"The quorum disk was replaced or restored while {context.name} owned it, and has been rewritten"
-        context.log("quorum.disk-rewritten", f"{text}.", 0, Severity.WARNING)
+        text = DiskRewrittenByOwner(node=context.name)
+        context.log("quorum.disk-rewritten", DiskWasRewritten(because=text), 0, Severity.WARNING)
         context.propose("disk rewritten", ReportNodeFault(node=context.node, because=text))
 
     def manage_disk(self, *, holds_nothing: bool, client_networks: int, links: LinkMatrix) -> None:
@@ -368,10 +368,10 @@ class QuorumState:
         context, path = self._context, self._watched_witness.path
         before, self.witness_problem = self.witness_problem, problem
         if problem:
-            message = f"{context.name} cannot use the witness {path}: {problem}."
+            message = WitnessLost(node=context.name, path=path, problem=problem)
             context.log("witness.lost", message, 1562, Severity.WARNING)
         elif before is not None:
-            context.log("witness.reached", f"The witness {path} is reachable from {context.name} again.", 1561)
+            context.log("witness.reached", WitnessReached(node=context.name, path=path), 1561)
 
     def report_access(self, config: Config) -> None:
         """Propose a change in this node's access to the quorum disk or the witness."""

@@ -23,6 +23,7 @@ from clussvc.groups.resources.monitor_session import MonitorSession, ResourcesRe
 from clussvc.groups.resources.property_changes import PropertyChanges
 from clussvc.groups.resources.sync_set_proposals import SyncSetProposals
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.phases import OwnDeadmanExpired, ResourcesLeft
 from clussvc.model.facts.nodes.releasing import DeadmanExpired
 from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.monitor_messages import (
@@ -358,9 +359,7 @@ class LocalResources:
         """Handle a monitor that terminated everything on its own. It starts nothing until the core acknowledges."""
         if self._context.admission.active:
             return DeadmanExpired()
-        self._context.actions += self.monitors.terminate_everything(
-            "its deadman timer expired", self.suspended.kept, only=name
-        )
+        self._context.actions += self.monitors.terminate_everything(OwnDeadmanExpired(), self.suspended.kept, only=name)
         return ""
 
     def _everything_terminated(self, name: str, report: EverythingTerminated) -> None:
@@ -371,9 +370,9 @@ class LocalResources:
             return
         if report.left:
             known = context.config.resources if context.config else {}
-            left = ", ".join(known[key].name if key in known else key for key in report.left)
+            left = tuple(known[key].name if key in known else key for key in report.left)
             if not is_autonomous(name):
-                context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
+                context.actions.append(FenceSelf(reason=ResourcesLeft(resources=left)))
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return
         self._releases.released(name, context.now_ms)

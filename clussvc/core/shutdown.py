@@ -21,6 +21,13 @@ from clussvc.groups.owner.state_reports import LINES_PER_REPORT_MAX
 from clussvc.model.config import Config
 from clussvc.model.facts.fact import Fact
 from clussvc.model.facts.nodes.down import ClusterShutdown, HandedOver, HandoverAbandoned
+from clussvc.model.facts.nodes.phases import (
+    AllTerminated,
+    NoGroupsLeft,
+    NotAllTerminated,
+    ServiceIsStopping,
+    StopOverdue,
+)
 from clussvc.model.facts.nodes.releasing import StopWasRequested
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
@@ -114,8 +121,8 @@ class StopSequence:
             self._leave_cluster()
         elif context.now_ms >= (admission.until_ms or 0):
             if monitors.may_run:
-                context.actions.append(FenceSelf(reason="resources were not terminated while the service stopped"))
-            self.finish("some resources could not be terminated")
+                context.actions.append(FenceSelf(reason=StopOverdue()))
+            self.finish(NotAllTerminated())
 
     def finish_without_membership(self) -> None:
         """Exit once the autonomous instances have stopped. Their monitors terminate whatever takes too long."""
@@ -124,7 +131,7 @@ class StopSequence:
         if self._exit_by_ms is None or self._is_stopping_locally():
             self._exit_by_ms = now_ms + TERMINATE_TIMEOUT_MS
         if not (self._resources.runs_autonomously or self._awaits_last_entries()) or now_ms >= self._exit_by_ms:
-            self.finish("all resources are terminated")
+            self.finish(AllTerminated())
 
     def _is_stopping_locally(self) -> bool:
         running = self._resources.groups.running().values()
@@ -151,7 +158,7 @@ class StopSequence:
             context.propose("stop", StopNode(node=context.node))
         if overdue or (member.stopping and not self._is_awaited(config)):
             context.admission.handed_over(context.now_ms + TERMINATE_TIMEOUT_MS)
-            self._resources.terminate_everything("the service is stopping")
+            self._resources.terminate_everything(ServiceIsStopping())
 
     def _progresses(self) -> bool:
         """Return whether a resource is stopping on this node, or in a group that this node waits for."""
@@ -218,7 +225,7 @@ class StopSequence:
         else:
             is_needed = is_vote_needed(config, context.node) or self._is_needed_by_log(config)
         if member is None or context.now_ms >= (self._leave_by_ms or 0) or not (member.up or is_needed):
-            self.finish("it no longer runs any group")
+            self.finish(NoGroupsLeft())
         elif member.up and (is_last or not (is_needed and context.leader.here)):
             # A follower leaves the Raft log only once it is down. The leader has its vote dropped while it is up.
             because: Fact = ClusterShutdown() if is_last else HandedOver()

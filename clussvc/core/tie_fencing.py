@@ -11,6 +11,7 @@ from clussvc.core.events import CommandArrived, FenceFinished
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.quorum import QuorumState
 from clussvc.model import reports
+from clussvc.model.facts.nodes.quorum import TieBegan, TieBroken
 from clussvc.model.reports import Severity
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker, OwnState
 from clussvc.quorum.membership.fencing import FenceOrder
@@ -68,11 +69,13 @@ class TieFencing:
             context.actions.append(FenceNode(order=result))
         elif result is not None and config is not None:
             peer = config.node_name(result.dropped)
-            context.log("quorum.tie-broken", f"{context.name} continues without {peer}: {breaker.decided_because}.", 0)
+            context.log(
+                "quorum.tie-broken", TieBroken(node=context.name, peer=peer, because=breaker.decided_because), 0
+            )
             self._quorum.witness_answered(WitnessAnswered(version=result.version, decision=result))
         if breaker.in_tie and (not was_in_tie or breaker.failure != self._logged_failure):
             severity = Severity.ERROR if breaker.failure else Severity.WARNING
-            context.log("quorum.tie", f"{breaker.describe(context.now_ms)}.", 0, severity)
+            context.log("quorum.tie", TieBegan(state=breaker.describe(context.now_ms)), 0, severity)
         self._logged_failure = breaker.failure
         return self._due_confirmation()
 

@@ -13,6 +13,8 @@ from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby, slow_group_without_wait
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.timing import LateHeartbeat, SlowRoundTrip, StalledFor
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
@@ -101,7 +103,7 @@ class TimingMonitor:
             self._late = due_ms, context.now_ms
             self.stalls.record(late_ms, context.timing, context.now_ms)
             if self._meter is not None and late_ms > HARMLESS_MS:
-                stall = Delay(length_ms=late_ms, ended_ms=context.now_ms, because=f"stalled for {late_ms} ms")
+                stall = Delay(length_ms=late_ms, ended_ms=context.now_ms, because=StalledFor(stall_ms=late_ms))
                 self._record(self._meter, stall, node=context.node)
 
     def measure_heartbeat(self, received: ReceivedHeartbeat, silent_ms: int | None) -> None:
@@ -128,14 +130,14 @@ class TimingMonitor:
         peer = config.node_name(heartbeat.sender)
         if trip_ms > HARMLESS_MS:
             assert received.acknowledged_ms is not None
-            because = f"measured a round trip of {trip_ms} ms to {peer}"
+            because: Fact = SlowRoundTrip(peer=peer, trip_ms=trip_ms)
             # Date it by its start, so that a repeated acknowledgement is no second round trip.
             trip = Delay(length_ms=trip_ms, ended_ms=received.acknowledged_ms + trip_ms, because=because)
             self._meter.slow_round_trip(heartbeat.sender, trip)
             self._review_ms = 0
         # A peer with an older version may still send at the rate of a slower timing.
         if late_ms > HARMLESS_MS and last.voters_version >= config.timing_version:
-            because = f"received a heartbeat from {peer} {late_ms} ms late"
+            because = LateHeartbeat(peer=peer, late_ms=late_ms)
             gap = Delay(length_ms=late_ms, ended_ms=received.received_ms, because=because)
             self._record(self._meter, gap, node=context.node if self._is_own(gap) else heartbeat.sender)
 
@@ -229,7 +231,7 @@ class TimingMonitor:
         if group is not None:
             meter.threatened(group.name, threat)
         elif former := slow_group_without_wait(config):
-            meter.threatened(former.name, threat, weakness="waits for no owner before 'cluster upgrade finish'")
+            meter.threatened(former.name, threat, awaits_upgrade=True)
         if context.now_ms > threat.ended_ms + context.timing.release_budget_ms + RELEASE_REPORT_MS:
             self._threat = None
 

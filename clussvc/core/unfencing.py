@@ -12,6 +12,8 @@ from clussvc.core.context import NodeContext
 from clussvc.core.events import UnfenceFinished
 from clussvc.core.resources import LocalResources
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import bounded
+from clussvc.model.facts.nodes.phases import OwnerNotUnfenced
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.quorum.membership.fencing import REASON_LENGTH_MAX, RETRY_MS
 from clussvc.state.updates import ReportUnfencing
@@ -40,7 +42,7 @@ class Unfencing:
         """Record a result, unless a new admission or a changed device has made it obsolete."""
         self._is_running = False
         if self._due_ms is None:
-            self._conclude(event.failure[:REASON_LENGTH_MAX])
+            self._conclude(bounded(event.failure, REASON_LENGTH_MAX))
 
     def step(self, config: Config) -> None:
         """Start an attempt if one is due, and keep the failure in the log current. The node must be a member."""
@@ -73,6 +75,6 @@ class Unfencing:
             self._due_ms = self._context.now_ms + RETRY_MS
             if self._resources.held_back:
                 # A suspended group could neither resume nor move.
-                self._resources.suspended.end_all("its node could not be unfenced")
+                self._resources.suspended.end_all(OwnerNotUnfenced())
         else:
             self._resources.hold_back(False)

@@ -195,6 +195,18 @@ class NodePhase(Enum):
     other nodes.
     """
 
+    @property
+    def activity(self) -> str:
+        """What a node that cannot run groups is doing in this phase, as a predicate."""
+        return {
+            NodePhase.STARTING: "is starting",
+            NodePhase.ASKING: "is waiting to join",
+            NodePhase.MEMBER: "is about to stop its groups",
+            NodePhase.RELEASING: "is stopping its groups",
+            NodePhase.STOPPING: "is stopping",
+            NodePhase.STOPPED: "has stopped",
+        }[self]
+
 
 @unique
 class HealthFault(Enum):

@@ -5,16 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
-from typing import Final
 
 from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.problems import Problem
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
 from clussvc.model.voting.witness import WitnessTie
-
-TIE_REMEDY: Final = "Fencing is retried. To continue sooner,"
-"""The start of the remedy in ``LiveView.tie``, after fencing has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -151,13 +147,13 @@ class LiveView:
     suspended: Mapping[GroupId, SuspensionView] = field(default_factory=dict)
     held: Mapping[ResourceId, HeldResourceView] = field(default_factory=dict)
     """The resources of this node's autonomous instances."""
-    witness_problem: str | None = None
+    witness_problem: Text | None = None
     """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
     checked yet.
     """
     witness_tie: WitnessTie | None = None
     """Set only while this node has no quorum."""
-    disk_problem: str | None = None
+    disk_problem: Text | None = None
     """Like ``witness_problem``, for the quorum disk."""
     disks: DisksView = field(default_factory=DisksView)
     trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
@@ -173,11 +169,11 @@ class LiveView:
     """The states of local resources that are online only here or only in the log. Filled in only while the node
     cannot commit them.
     """
-    network_fault: str = ""
+    network_fault: Text = ""
     """Why none of this node's addresses can carry heartbeats, as far as its kernel shows that."""
     unfence_failure: Text = ""
     """Why this node could not unfence itself."""
-    tie: str = ""
+    tie: Text = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     type_problems: tuple[Problem, ...] = ()
     """What the resource types find wrong with the configuration. The service adds them to the view of the core."""
@@ -187,9 +183,9 @@ class LiveView:
     """The machine has a systemd unit for the service, which was started in another way."""
     changed_file: str = ""
     """An installed file of the running release that was replaced or deleted, if any. The service adds it."""
-    catching_up: str = ""
+    catching_up: Text = ""
     """The progress of a joining node that replays or receives the replicated log."""
-    note: str = ""
+    note: Text = ""
     """A sentence on why the node is not a member; empty if it is."""
 
     @property

@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import bounded, is_same_report
+from clussvc.model.facts.nodes.devices import DiskUnusable
+from clussvc.model.facts.nodes.quorum import DiskOutOfReach, DiskReached
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
-from clussvc.model.sentences.reasons import advises_forced_quorum
 from clussvc.state.updates import ReportQuorumAccess
 
 REPORT_PAUSE_MS: Final = 10_000
@@ -33,29 +35,20 @@ class QuorumAccess:
         """Record the result of a check by the node called ``name``, and return the event for a change."""
         before, self.disk_problem = self.disk_problem, problem
         if problem and not before:
-            return "quorum.disk-lost", f"{self.disk_advice(name)}.", 1034, Severity.ERROR
+            message = DiskOutOfReach(problem=DiskUnusable(node=name, problem=problem))
+            return message.code, message, 1034, Severity.ERROR
         if before and not problem:
-            return "quorum.disk-reached", f"{name} can use the quorum disk again.", 0, Severity.INFORMATION
+            return "quorum.disk-reached", DiskReached(node=name), 0, Severity.INFORMATION
         return None
-
-    def disk_advice(self, name: str) -> str:
-        """Describe the disk problem and its remedy, without a final period."""
-        problem = f"{name} cannot use the quorum disk: {self.disk_problem}"
-        if advises_forced_quorum(problem):
-            return problem
-        return (
-            f"{problem}. If no node can use it, stop the service on all other nodes, run 'cluster node start {name} "
-            "--fix-quorum', and choose another quorum"
-        )
 
     def to_report(self, config: Config, witness_problem: str | None, now_ms: int) -> ReportQuorumAccess | None:
         """Return the update that reports a change, if one is due."""
         me = config.nodes.get(self._node)
-        problem = ((self.disk_problem if config.quorum.on_disk else witness_problem) or "")[:PROBLEM_LENGTH_MAX]
+        problem = bounded((self.disk_problem if config.quorum.on_disk else witness_problem) or "", PROBLEM_LENGTH_MAX)
         if me is None:
             return None
-        paths = self.path_problem[:PROBLEM_LENGTH_MAX] if config.quorum.on_disk else ""
-        if problem == me.quorum_trouble and paths == me.quorum_paths:
+        paths = bounded(self.path_problem, PROBLEM_LENGTH_MAX) if config.quorum.on_disk else ""
+        if is_same_report((problem, paths), (me.quorum_trouble, me.quorum_paths)):
             return None
         if problem and now_ms < self._next_report_ms:
             return None

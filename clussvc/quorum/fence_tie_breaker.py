@@ -19,11 +19,24 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from clussvc.model.config import Config
-from clussvc.model.facts.nodes.fencing import ConfirmedDownInTie, PoweredOffInTie
+from clussvc.model.facts.nodes.combining import all_of, bounded
+from clussvc.model.facts.nodes.fencing import (
+    BreakingTie,
+    ConfirmedDownInTie,
+    DeviceFailed,
+    NoVerifiedDevice,
+    PeerExited,
+    PeerStopped,
+    PoweredOffInTie,
+    StillSendsHeartbeats,
+    TieFenceDue,
+    TieFenceFailed,
+    TieFenceRunning,
+    TieUnbroken,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.states import NodePhase
-from clussvc.model.view import TIE_REMEDY
 from clussvc.quorum.membership.fencing import (
     IN_FLIGHT_MS,
     REASON_LENGTH_MAX,
@@ -152,13 +165,10 @@ class FenceTieBreaker:
             return ""
         peer, attempt = opening.peer.name, opening.attempt
         if attempt.failure:
-            return (
-                f"{peer} is unreachable and could not be fenced: {attempt.failure}. {TIE_REMEDY} "
-                f"power {peer} off yourself and run 'cluster node confirm-down {peer} --force' on this node"
-            )
+            return TieUnbroken(peer=peer, cause=TieFenceFailed(peer=peer, failure=attempt.failure))
         if opening.ticket is not None or opening.off_ms is not None:
-            return f"{peer} is unreachable, and fence device {opening.device} is powering it off"
-        return f"{peer} is unreachable and will be fenced in {max(0, attempt.due_ms - now_ms + 999) // 1_000} s"
+            return TieFenceRunning(peer=peer, device=opening.device)
+        return TieFenceDue(peer=peer, due_ms=max(0, attempt.due_ms - now_ms))
 
     def fenced(self, config: Config) -> NodeFenced | None:
         """Return the update that declares the peer down, while the configuration lists the fenced process as up."""
@@ -189,7 +199,7 @@ class FenceTieBreaker:
         if off:
             opening.off_ms = now_ms
         elif opening.attempt is not None:
-            opening.attempt.failures.append(f"{opening.device}: {detail}")
+            opening.attempt.failures.append(DeviceFailed(device=opening.device, error=detail))
 
     def step(
         self, config: Config | None, table: HeartbeatTable, own: OwnState, now_ms: int
@@ -274,9 +284,9 @@ class FenceTieBreaker:
         """Return the proof that the peer's process has not decided and never will, or an empty string."""
         peer, heartbeat = opening.peer, table.last(opening.peer.id)
         if heartbeat is not None and (heartbeat.boot, heartbeat.phase) == (peer.boot, NodePhase.STOPPED):
-            return "its service has exited"
+            return PeerExited()
         if opening.attempt is not None and (opening.peer_is_stopping or config.nodes[peer.id].stopped):
-            return "its service was stopped"
+            return PeerStopped()
         if opening.confirmed:
             opening.peer_is_off = True
             return ConfirmedDownInTie()
@@ -293,7 +303,7 @@ class FenceTieBreaker:
         if quiet_from_ms > off_ms + IN_FLIGHT_MS:
             opening.off_ms = None
             if opening.attempt is not None:
-                opening.attempt.failures.append(f"{opening.device}: it reported success, but heartbeats still arrive")
+                opening.attempt.failures.append(StillSendsHeartbeats(device=opening.device, node=opening.peer.name))
             return False
         silent_at_ms = quiet_from_ms + config.timing.lease_ms
         self.next_ms = silent_at_ms if silent_at_ms > now_ms else self.next_ms
@@ -306,8 +316,8 @@ class FenceTieBreaker:
             return None
         levels = verified_levels(config, opening.peer.id)
         if now_ms >= attempt.due_ms and attempt.level >= len(levels):
-            failure = "; ".join(attempt.failures) or "it has no enabled fence device with Verify=1"
-            attempt.failure, attempt.failures = failure[:REASON_LENGTH_MAX], []
+            failure = all_of(*attempt.failures) or NoVerifiedDevice()
+            attempt.failure, attempt.failures = bounded(failure, REASON_LENGTH_MAX), []
             attempt.level, attempt.due_ms = 0, now_ms + RETRY_MS
         if now_ms < attempt.due_ms:
             self.next_ms = attempt.due_ms
@@ -317,8 +327,7 @@ class FenceTieBreaker:
         self._ticket -= 1
         opening.ticket, opening.device = self._ticket, level_name(level)
         opening.ordered_ms = now_ms
-        reason = "it is unreachable, and fencing breaks the tie"
-        return FenceOrder(ticket=self._ticket, devices=level, reason=reason, breaks_tie=True)
+        return FenceOrder(ticket=self._ticket, devices=level, reason=BreakingTie(), breaks_tie=True)
 
 
 def _turn_ms(config: Config, node: NodeId, attempt: _Attempt, *, peer_is_deaf: bool, stop_wanted: bool) -> int:

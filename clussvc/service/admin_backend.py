@@ -19,6 +19,7 @@ from clussvc.consensus.transport.stream_tcp import StreamTransport
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.phases import StartedReadOnly
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -132,7 +133,7 @@ class AdminBackend:
     def view(self) -> LiveView:
         view = self._runtime.view()
         if self._read_only_switch:
-            note = f"it was started with {self._read_only_switch}"
+            note = StartedReadOnly(option=self._read_only_switch)
             view = replace(view, read_only_switch=self._read_only_switch, note=note, links=())
         if self.outside_unit:
             view = replace(view, outside_unit=True)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto, unique
 from typing import Any, Final
 
+from clussvc.model.states import NodePhase
 from clussvc.model.user_input.text import sanitize, width
 
 FRESH_S = 8.0
@@ -165,7 +166,7 @@ def _source_lines(data: MonitorData, columns: int) -> Iterator[tuple[str, Style]
     age = "now" if data.age_s < FRESH_S else f"{data.age_s:.0f} s ago"
     sure = status["holds_quorum"] and status["phase"] == "member"
     quorum = "with quorum" if status["holds_quorum"] else "WITHOUT QUORUM, so this may be stale"
-    phase = "" if status["phase"] == "member" else f"; it is {status['phase']}"
+    phase = "" if status["phase"] == "member" else f"; it {NodePhase(status['phase']).activity}"
     note = f" ({status['note']})" if status["note"] else ""
     text = f"Seen by {status['node']} {age}, {quorum}{phase}{note}"
     fresh = data.age_s < FRESH_S

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from clussvc.model.quorum import QuorumKind
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.output import databases, layout, restore_tests
 from clussvc.plugin.commands.output.health import (
@@ -66,17 +67,25 @@ def _shares(least: Sequence[int], wanted: Sequence[int], room: int) -> list[int]
     return shares
 
 
+def _votes(quorum: Data) -> str:
+    """Return the votes of a majority node set, or else the kind of quorum. Release 0.5.0 reports no total."""
+    if quorum["type"] != QuorumKind.MAJORITY.value:
+        return str(quorum["type"])
+    total = f" of {quorum['total']}" if "total" in quorum else ""
+    noun = "vote" if quorum.get("total", quorum["votes"]) == 1 else "votes"
+    return f"{quorum['votes']}{total} {noun}, {quorum['needed']} needed"
+
+
 def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
     quorum, level = health["quorum"], health["health"]
     tolerance = "; tolerates a node failure" if quorum["tolerates_node_failure"] else ""
     # Without quorum, or with a group that is not online, the headline already has the reason.
     risk = health.get("node_failure_risk") if quorum["held"] and not health["counts"]["failed"] else ""
-    votes = f"{quorum['type']}; votes: {quorum['votes']}, needed: {quorum['needed']}"
     name = shortened(cell(health["cluster"]), None if columns is None else max(columns - 50, 10))
     answered = shortened(f" (reported by {cell(health['answered_by'])})", None if columns is None else 32)
-    held = f"held ({votes}){tolerance}" if quorum["held"] else f"NOT HELD ({votes})"
+    held = f"{_votes(quorum)}{tolerance}" if quorum["held"] else f"NOT HELD ({_votes(quorum)})"
     if any(each["code"] == "quorum-expires" for each in health["problems"]):
-        held = f"EXPIRING ({quorum['type']}; votes needed: {quorum['needed']})"
+        held = f"EXPIRING ({quorum['needed']} votes needed)"
     window, due = health.get("next_patch_window"), health.get("due_patch_window")
     lengthened = health.get("lengthened_lease") if quorum["held"] else ""
     running = [

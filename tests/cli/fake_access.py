@@ -24,6 +24,8 @@ from clussvc.groups.planning.planner import plan
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.phases import LeftCluster
+from clussvc.model.facts.nodes.releasing import VotesMissing
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import PropertyValue
@@ -311,7 +313,7 @@ class FakeAccess:
             type_problems=self._problems.problems(self._config),
             heard=running,
             running=running,
-            note="" if self.quorum else "NODE2 and NODE3 are not heard",
+            note="" if self.quorum else LeftCluster(because=VotesMissing(silent_ms=(("NODE2", 500), ("NODE3", 500)))),
         )
 
     def execute(

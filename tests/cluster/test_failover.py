@@ -134,7 +134,7 @@ def test_a_node_is_stopped_cleanly(cluster: Cluster, probe: Probe) -> None:
     assert [] == cluster.group_footprint(first)
     assert [] == first.monitors()
     probe.wait_answered(since_s=stop_s)
-    assert "received no heartbeat" not in cluster.command("events", "/limit:6", on=second)
+    assert "no heartbeat from" not in cluster.command("events", "/limit:6", on=second)
 
     first.start_service()
     cluster.wait_group(first.name, on=second)

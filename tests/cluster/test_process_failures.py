@@ -75,7 +75,7 @@ def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> No
     # The monitor sends a last will, but on a busy host the heartbeat timeout may come first.
     events = cluster.command("events", "/limit:40", on=second)
     output = f"the service on {first.name} exited, and its resource monitors have terminated all resources"
-    assert output in events or "has received no heartbeat" in events
+    assert output in events or f"no heartbeat from {first.name}" in events
     eventually(lambda: not first.monitors(), "the monitor ends")
 
     first.wait_service_exit()

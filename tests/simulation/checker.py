@@ -34,6 +34,7 @@ from itertools import pairwise
 from typing import Protocol
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import HeartbeatTimeout
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
@@ -361,7 +362,7 @@ class InvariantChecker:
         """Check that a node that is fenced for its silence has a long gap on some link, or had one until just now."""
         config, victim, now_us = machine.config, order.devices[0].node, self._now_us()
         self.counts["fence orders"] += 1
-        if config is None or not self.strict or not (order.breaks_tie or "no heartbeat" in order.reason):
+        if config is None or not self.strict or not (order.breaks_tie or HeartbeatTimeout.occurs_in(order.reason)):
             return
         links = [(victim, other) for other in config.nodes if other != victim]
         links += [(machine.id, victim)] if order.breaks_tie else []

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.model.facts.nodes.down import HeartbeatTimeout
 from clussvc.model.ids import GroupId, NetworkId, NodeId, ResourceId
 from clussvc.model.settings import WAN
 from clussvc.model.states import MoveCause, NodePhase, NodeState, ResourceState
@@ -210,7 +211,7 @@ def test_lost_last_will_only_delays_failover(world: World) -> None:
     world.partition({"n1"}, {"n2", "n3"})
     world.crash_service("n1", noticed=True)
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
-    assert "has received no heartbeat" in world.config.nodes[NodeId(1)].down_because
+    assert HeartbeatTimeout.occurs_in(world.config.nodes[NodeId(1)].down_because)
     world.heal()
     world.start("n1")
     world.settle(limit_ms=10_000)

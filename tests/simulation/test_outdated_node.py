@@ -22,7 +22,7 @@ def test_a_downgraded_node_stays_out_until_it_is_upgraded(down_ms):
         assert not world.config.nodes[node].up
         assert world.online_on(group) in ("n1", "n2")
         messages = [entry.record.message for entry in world.status.events]
-        assert 1 == sum("n3 is not admitted" in message for message in messages)
+        assert 1 == sum("n3 cannot join" in message for message in messages)
 
         world.crash("n3")
         world.older.clear()

@@ -85,7 +85,7 @@ def test_network_stall_restarts_nothing(for_ms):
         assert (heal(world, group), starts(world)) == ("n1", before)
         (event,) = history(world)
         assert event.name == "group.resumed"
-        assert "quorum was lost: n2 and n3 had not answered for" in event.message
+        assert "quorum was lost (n2 and n3 had been unreachable for" in event.message
         assert "stall" not in event.message
 
 

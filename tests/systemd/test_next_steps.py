@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.suggested import copied
@@ -10,6 +12,8 @@ from tests.systemd.test_hosts import nodes as nodes
 from tests.systemd.test_hosts import wait, wait_up
 
 pytestmark = pytest.mark.suite("cluster")
+
+QUORUM_HELD = r"Quorum: (?!NOT HELD|EXPIRING)"
 
 
 def follow(host: Host, start: str) -> None:
@@ -20,9 +24,9 @@ def follow(host: Host, start: str) -> None:
 
     wait(lambda: start in status(), "the command is suggested")
     shown = status()
-    assert "Quorum: held" not in shown
+    assert not re.search(QUORUM_HELD, shown)
     host.sh(copied(next(line for line in shown.splitlines() if start in line), start))
-    wait(lambda: "Quorum: held" in status(), "the node has quorum")
+    wait(lambda: re.search(QUORUM_HELD, status()), "the node has quorum")
 
 
 def test_a_read_only_node_starts_normally(nodes: list[Host]) -> None:

@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.fencing import TieUnbroken
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, bad_property
-from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
 
@@ -41,7 +41,7 @@ def survivor_refusal(config: Config, view: LiveView, node: Node, *, confirming: 
         cause = f"it may not break the tie, because {peer.name} may have made changes while this node was away"
     else:
         cause = f"neither fencing nor a confirmation can replace the vote of {peer.name}"
-    advice = "" if split_tie(view.tie)[1] else f" {survivor_advice(config, view, peer)}"
+    advice = "" if TieUnbroken.occurs_in(view.tie) else f" {survivor_advice(config, view, peer)}"
     return Report.of(
         "no-quorum",
         Win32.NODE_DOWN,

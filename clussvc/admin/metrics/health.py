@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from clussvc.diagnostics.observed import observed
+from clussvc.diagnostics.status.inactive import details_of
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
-from clussvc.model.sentences.details import STOPPING
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView
 from clussvc.state.resources.alternatives import without_spares
@@ -35,12 +35,12 @@ def node_health(view: LiveView) -> HealthStatus:
     """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
         return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
-    reason = f" ({view.note})" if view.note not in ("", STOPPING) else ""
-    return HealthStatus(
-        status=HTTPStatus.SERVICE_UNAVAILABLE,
-        because=f"This node cannot act{reason}: it is {view.phase.value} and has {view.votes_held} of "
-        f"{view.votes_needed} required votes.",
-    )
+    votes = f"has {view.votes_held} of {view.votes_needed} required votes"
+    details = details_of(view)
+    because = f"This node cannot act: it {view.phase.activity} and {votes}."
+    if details:
+        because += f" Details: {details}."
+    return HealthStatus(status=HTTPStatus.SERVICE_UNAVAILABLE, because=because)
 
 
 def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:

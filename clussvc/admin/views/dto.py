@@ -14,6 +14,7 @@ from clussvc.api.support.row_facts import with_row_facts
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
+from clussvc.diagnostics.status.inactive import describe_inactive_node
 from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.switchover import last_reports, open_comparison
@@ -35,7 +36,6 @@ from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.security.secrets import masked_text
-from clussvc.model.sentences.details import STOPPING
 from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
@@ -79,22 +79,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
         return describe_all_maintenance(config)[:10]
     if view.read_only_switch:
         return [f"Node {config.node_name(view.node)} is read-only: {view.note}. This output may be out of date."]
-    phase = "waiting to join" if view.phase is NodePhase.ASKING else view.phase.value
-    reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", STOPPING) else ""
-    if view.tie:
-        reason = " (it is breaking a tie; see 'cluster status')"
-    if view.witness_tie:
-        name = config.node_name(view.node)
-        return [
-            f"Node {name} is not an active member of the cluster: {view.witness_tie.cause}. "
-            "This output may be out of date."
-        ]
-    if view.holds_quorum:
-        return [f"Node {config.node_name(view.node)} is {phase}{reason}."]
-    return [
-        f"Node {config.node_name(view.node)} is not an active member of the cluster{reason}: it is {phase} "
-        f"and has {view.votes_held} of {view.votes_needed} required votes. This output may be out of date."
-    ]
+    return [describe_inactive_node(config, view) + ("" if view.holds_quorum else " This output may be out of date.")]
 
 
 def cluster_of(config: Config, view: LiveView) -> ClusterRow:

@@ -175,6 +175,7 @@ class QuorumHealth(TypedDict):
     held: bool
     type: str
     votes: int
+    total: NotRequired[int]
     needed: int
     tolerates_node_failure: bool
 

@@ -21,7 +21,7 @@ from clussvc.consensus.devices.shared_file import BUFFER_BYTES
 from clussvc.model.errors import ClusterError
 from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
-from clussvc.system.storage.multipath.gate import path_problems
+from clussvc.system.storage.multipath.gate import path_faults
 from clussvc.system.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
 from clussvc.system.storage.multipath.registration import is_registered, preempt
 from clussvc.system.storage.protocols import scsi
@@ -80,7 +80,7 @@ class MultipathDevice(ExclusiveDevice):
 
     def path_problem(self) -> str:
         """See :class:`clussvc.model.ports.devices.HasPaths`."""
-        return path_problems(self._path)
+        return path_faults(self._path)
 
     def close(self) -> None:
         self._current = self._key_is_on = self._whole = None

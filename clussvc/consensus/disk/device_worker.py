@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import assert_never
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import SAME_DISK_HINT, DiskNotPrepared, DiskOfOtherCluster, HeaderDamaged
 from clussvc.model.ports.devices import HasPaths, QuorumDevice
 from clussvc.model.quorum import Quorum
 from clussvc.quorum.disk.layout import (
@@ -38,11 +39,6 @@ from clussvc.quorum.disk.messages import (
 
 STOP_TIMEOUT_S = 10.0
 PATH_CHECK_S = 1.5
-_SAME_DISK = (
-    "Make sure that every node finds the same disk under that name, or set 'quorum_device' in this node's "
-    "configuration file"
-)
-_FORCE_QUORUM = "force quorum with 'cluster node start NODE --force-quorum NODE,...'"
 
 
 class DeviceWorker:
@@ -171,11 +167,7 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
         if error.code == "quorum-damaged":
-            raise ClusterError(
-                error.code,
-                f"{quorum.device}: {error.message}. Start a node with --resetquorumlog to rewrite it, or "
-                f"{_FORCE_QUORUM}",
-            ) from error
+            raise ClusterError(error.code, HeaderDamaged(device=quorum.device, damage=error.message)) from error
         raise
     if device.sectors < quorum.sectors:
         raise ClusterError(
@@ -185,17 +177,9 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
             "that name",
         )
     if block is None:
-        raise ClusterError(
-            "device-unsuitable",
-            f"{where}: no quorum disk was prepared there. {_SAME_DISK}. If the disk was erased, {_FORCE_QUORUM}",
-        )
+        raise ClusterError("device-unsuitable", DiskNotPrepared(device=quorum.device))
     if block.cluster != cluster_id:
-        raise ClusterError(
-            "device-unsuitable",
-            f"{where} but of cluster {block.cluster_name!r}. {_SAME_DISK}. If that cluster has taken over the disk, "
-            f"{_FORCE_QUORUM}; if this machine should join that cluster, clean it up first with 'cluster node "
-            "force-cleanup NODE'",
-        )
+        raise ClusterError("device-unsuitable", DiskOfOtherCluster(device=quorum.device, cluster=block.cluster_name))
     if f"{block.disk:016x}" != quorum.disk:
         if block.generation < quorum.generation:
             which = (
@@ -210,7 +194,7 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
             which = "another disk that was prepared for it and is not in use"
         raise ClusterError(
             "device-unsuitable",
-            f"{where} but {which}. {_SAME_DISK}",
+            f"{where} but {which}. {SAME_DISK_HINT}",
         )
     if quorum.reservations and not device.reservations:
         raise ClusterError(

@@ -22,6 +22,7 @@ import structlog
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.device_worker import DeviceWorker, superblock_of
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import FORCE_QUORUM_HINT
 from clussvc.model.ids import NodeId
 from clussvc.model.ports.devices import QuorumDevice
 from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
@@ -30,7 +31,6 @@ from clussvc.model.settings import DiskTiming
 from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
-    FORCE_QUORUM_HINT,
     DeviceProblem,
     DiskAction,
     DiskChecked,

@@ -25,6 +25,8 @@ from typing import Final
 import structlog
 
 from clussvc.core.events import InterfacesChanged
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.networks import AddressMissing, AddressRemoved, AddressTaken, NoCarrier, NoPingReply
 from clussvc.model.ids import NodeId
 from clussvc.state.nodes.connectivity import LinkStatus
 from clussvc.system.net import rtnetlink
@@ -204,9 +206,9 @@ class InterfaceWatcher:
             self._on_added(position)
         link = links.get(found.index)
         name = link.name if link is not None else ""
-        problem = "" if link is not None and link.works else f"the link {name} is down or has no carrier"
+        problem = "" if link is not None and link.works else NoCarrier(adapter=name)
         if found.duplicate and not problem:
-            problem = f"another host on the network has the address {address}"
+            problem = AddressTaken(address=address)
         return LinkStatus(prefix=found.prefix, adapter=name, problem=problem)
 
     def _missing_address_status(
@@ -224,13 +226,13 @@ class InterfaceWatcher:
                 if self._in_grace(position, now_s):
                     return before
             self._graces.pop(position, None)
-            problem = f"{address} was removed from {before.adapter}"
+            problem: Fact = AddressRemoved(address=address, adapter=before.adapter)
         else:
             with contextlib.suppress(OSError):
                 route = rtnetlink.route_to(wanted)
                 if route is not None and route.local:
                     return None
-            problem = f"the machine does not have the address {address}"
+            problem = AddressMissing(address=address)
         log.warning("address.missing", because=problem)
         return LinkStatus(
             prefix=before.prefix if before else 0, adapter=before.adapter if before else "", problem=problem
@@ -258,7 +260,7 @@ class InterfaceWatcher:
         for position, targets in self._pinger.silent(now_s).items():
             link = links.get(position, LinkStatus())
             if not link.problem:
-                problem = f"no ping target replies ({', '.join(targets)})"
+                problem = NoPingReply(targets=tuple(targets))
                 links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, problem=problem)
         reachable = frozenset(
             (NodeId(node), position)

@@ -9,6 +9,13 @@ import ssl
 from typing import Any
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.links import (
+    ConnectFailed,
+    ConnectRefused,
+    ConnectTimeout,
+    OwnCertificateRefused,
+    PeerCertificateRefused,
+)
 from clussvc.system.net.freebind import listen_early
 
 
@@ -45,17 +52,16 @@ def current_task() -> asyncio.Task[Any]:
 
 def describe_error(address: str, port: int, error: Exception) -> str:
     """Describe why a peer is unreachable, with the remedy."""
-    where = f"TCP port {port} of {address}"
     match error:
         case TimeoutError():
-            return f"{where} does not respond; a firewall blocks it, or the network loses packets"
+            return ConnectTimeout(address=address, port=port)
         case ConnectionRefusedError():
-            return f"{where} refuses connections: the service is not running there, or a firewall blocks the port"
+            return ConnectRefused(address=address, port=port)
         case ssl.SSLCertVerificationError():
-            return f"the certificate at {where} is not accepted here: {error.verify_message}"
+            return PeerCertificateRefused(address=address, port=port, error=error.verify_message)
         case ssl.SSLError() if "ALERT" in (error.reason or ""):
-            return f"{where} does not accept the certificate of this node ({error.reason}); see the service log there"
-    return f"{where}: {error}"
+            return OwnCertificateRefused(address=address, port=port, alert=error.reason)
+    return ConnectFailed(address=address, port=port, error=str(error))
 
 
 async def accept(listener: socket.socket) -> socket.socket:

@@ -44,7 +44,13 @@ from clussvc.consensus.transport.wire import (
     encode_frame,
 )
 from clussvc.model.errors import ClusterError
-from clussvc.model.sentences.details import CLOSED_BY_PEER
+from clussvc.model.facts.nodes.links import (
+    ClosedByPeer,
+    ConnectionLost,
+    ConnectionStalled,
+    HandshakeTimeout,
+    PeerWithoutCertificate,
+)
 
 UNAUTHENTICATED_MAX = 64
 """Limit on connections that have not authenticated yet. One more closes the oldest."""
@@ -330,7 +336,7 @@ class StreamTransport:
             }
         for node_id, connection in connections:
             if connection is not None and connection.timeouts >= STALLED_TIMEOUTS:
-                errors[node_id] = "the connection has stalled; check the firewalls, packet loss and the MTU"
+                errors[node_id] = ConnectionStalled()
                 with contextlib.suppress(RuntimeError):
                     self._loop.call_soon_threadsafe(self._leave_stalled, node_id, connection)
         return errors
@@ -453,7 +459,7 @@ class StreamTransport:
             except (OSError, ssl.SSLError, TimeoutError) as error:
                 problem = describe_error(address, port, error)
                 if isinstance(error, TimeoutError) and peer.handshake_s > float("-inf") and not peer.hurried:
-                    problem = f"{address} accepts the connection, but TLS times out, as when large packets are lost"
+                    problem = HandshakeTimeout(address=address)
                 self._record_failure(peer, "dial.failed", problem)
             else:
                 since_s = self._loop.time()
@@ -485,13 +491,11 @@ class StreamTransport:
             self._check_identity(connection, peer.node_id)
             peer.certificate = connection.certificate
             await self._serve_outgoing(peer, connection)
-            self._record_failure(peer, "connection.closed", f"{address} {CLOSED_BY_PEER}; see the service log there")
+            self._record_failure(peer, "connection.closed", ClosedByPeer(address=address))
         except ClusterError as error:
             self._record_failure(peer, "dial.wrong-identity", error.message)
         except (OSError, ssl.SSLError, TimeoutError) as error:
-            self._record_failure(
-                peer, "connection.lost", f"the connection was lost: {describe_error(address, port, error)}"
-            )
+            self._record_failure(peer, "connection.lost", ConnectionLost(error=describe_error(address, port, error)))
         finally:
             peer.connection = None
             connection.close()
@@ -503,7 +507,7 @@ class StreamTransport:
 
     def _check_identity(self, connection: TlsConnection, expected: int | None) -> int:
         if not connection.certificate:
-            raise ClusterError("no-certificate", "the peer presented no certificate", remote=True)
+            raise ClusterError("no-certificate", PeerWithoutCertificate(), remote=True)
         identity = identity_of(connection.certificate)
         if not isinstance(identity, NodeIdentity) or identity.cluster_id != self._cluster_id:
             raise ClusterError("wrong-identity", "the peer is not a node of this cluster", remote=True)

@@ -76,4 +76,4 @@ def self_fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
 
 def _describe_wait(config: Config, node: Node) -> str:
     wait = f"fencing begins after {patience_ms(config, node.id) / 1000:.0f} s without a heartbeat"
-    return f"{wait}, and its groups wait for that" if node.up else wait
+    return f"{wait}, and the groups of {node.name} fail over only after that" if node.up else wait

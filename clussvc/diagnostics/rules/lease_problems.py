@@ -33,12 +33,12 @@ def missing_leases(snapshot: Snapshot) -> Iterator[Problem]:
             continue  # Another rule reports the node with its fault.
         name = config.node_name(node)
         links, repair = link_obstacle(config, snapshot.view, node) or ("", "")
-        state = "is still stopping its resources" if peer.cleaning_up else "has not been readmitted"
+        state = "is still stopping its resources" if peer.cleaning_up else "has not rejoined"
         step = f"'cluster status' on {name} shows what it waits for. If its links work, restart its service there:"
         yield of_node(name)(
             code="node-without-lease",
             summary=f"{name} holds no lease and runs no groups",
-            cause=links or f"its heartbeats report that its membership has ended, and that it {state}",
+            cause=links or f"it left the cluster and {state}",
             next_step=repair or f"{step} systemctl restart clussvc",
         )
 

@@ -10,6 +10,7 @@ from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.facts.nodes.down import Excluded
+from clussvc.model.facts.nodes.health import SecondMachine
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Health, Level, Problem
@@ -18,7 +19,6 @@ from clussvc.model.view import Channel, LiveView
 from clussvc.quorum.membership.links.description import (
     Cut,
     Traffic,
-    describe_clone,
     describe_cuts,
     find_cuts,
     node_names,
@@ -36,7 +36,8 @@ def link_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the failing links between running nodes. Links of one node that fail alike share a record."""
     nodes, view = snapshot.config.nodes, snapshot.view
     for cut in find_cuts(nodes, view.links):
-        cause, remedy = cut.cause(nodes), cut.remedy(nodes)
+        cause: str = cut.cause(nodes)
+        remedy = cut.remedy(nodes)
         if view.node in cut.suspects and not view.heard.issuperset(cut.ends):
             cause += f"; {nodes[view.node].name} cannot see whether the other direction works"
             remedy += " Check the other direction too."
@@ -65,7 +66,7 @@ def clone_problems(snapshot: Snapshot) -> Iterator[Problem]:
         yield of_node(name)(
             code="node-cloned",
             summary=f"{name} has a clone",
-            cause=describe_clone(name, mac),
+            cause=SecondMachine(node=name, mac=mac),
             next_step="Power the clone off. To reuse it, give it another IP address and run "
             f"'cluster node force-cleanup {name} --force' on it while its service is stopped.",
         )

@@ -14,15 +14,16 @@ from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.autonomy.observation import describe_running
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.devices import CredentialRejected
+from clussvc.model.facts.nodes.health import Unhealthy
+from clussvc.model.facts.nodes.phases import StartedReadOnly
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
-from clussvc.model.sentences.details import is_credential_rejected
-from clussvc.model.sentences.reasons import health_fault
 from clussvc.model.service_log.lines import format_time
-from clussvc.model.states import InterfaceState, NodePhase
+from clussvc.model.states import InterfaceState
 from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import is_store_url
@@ -62,7 +63,7 @@ def unit_problems(snapshot: Snapshot) -> Iterator[Problem]:
             code="service-outside-unit",
             summary=f"the service of {name} runs outside its systemd unit",
             cause="nothing restarts it after a failure, or moves its groups at a shutdown",
-            next_step=f"When its groups can move or stop, run on it: cluster node stop {name} --wait --force && "
+            next_step=f"When its groups can move or stop, run on {name}: cluster node stop {name} --wait --force && "
             "systemctl start clussvc",
         )
 
@@ -77,7 +78,7 @@ def installation_problems(snapshot: Snapshot) -> Iterator[Problem]:
             cause=f"{snapshot.view.changed_file} was replaced or deleted, so the service and its resource monitors may "
             "fail when they load more code",
             next_step="Install each release in a directory of its own. When the node's groups can move or stop, "
-            "run on it: systemctl restart clussvc",
+            f"run on {name}: systemctl restart clussvc",
         )
 
 
@@ -88,7 +89,7 @@ def _read_only(snapshot: Snapshot) -> Problem:
         code="no-quorum",
         health=Health.FAILED,
         summary=f"{name} is read-only and runs no groups",
-        cause=f"it was started with {snapshot.view.read_only_switch}",
+        cause=StartedReadOnly(option=snapshot.view.read_only_switch),
         next_step=read_only_advice(name, snapshot.view.read_only_switch),
     )
 
@@ -105,9 +106,7 @@ def _not_current(snapshot: Snapshot) -> Problem:
             code="not-a-member",
             health=Health.UNKNOWN,
             summary=f"{name} is not a member of the cluster at present",
-            cause=links
-            or masked_text(view.note)
-            or f"it is {'joining' if view.phase is NodePhase.ASKING else view.phase.value}",
+            cause=links or masked_text(view.note) or f"it {view.phase.activity}",
             next_step=repair or "Wait until it has joined, or check on another node.",
         )
     limit_ms = config.timing.lease_ms
@@ -143,7 +142,7 @@ def _not_current(snapshot: Snapshot) -> Problem:
             [
                 *([view.network_fault] if view.network_fault else []),
                 tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
-                *([f"it is {view.catching_up}"] if view.catching_up else []),
+                *([view.catching_up] if view.catching_up else []),
                 *([links] if links else []),
                 *_describe_missing(snapshot, missing),
                 *(["it receives nothing from any node"] if hears_nobody else []),
@@ -226,13 +225,16 @@ def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 next_step=(
                     "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(snapshot)
                 )
-                or advice("If it stays so, power it off, then run:", "node confirm-down", {"force": True}, node=name),
+                or advice(
+                    f"If it stays so, power {name} off, then run:", "node confirm-down", {"force": True}, node=name
+                ),
             )
         elif peer is not None and peer.problem and node.id not in view.disks.faults:
+            unhealthy = Unhealthy.within(peer.problem)
             yield problem(
                 code="node-unhealthy",
                 summary=f"{name} is unhealthy",
-                cause=health_fault(name, peer.problem),
+                cause=unhealthy.fault if unhealthy else peer.problem,
                 next_step=advice("Check its disk, network and firewall:", "explain", name=name),
             )
         if node.up and node.paused:
@@ -247,7 +249,7 @@ def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
             yield problem(
                 code="quorum-paths",
                 summary=f"{name} has lost a path to the quorum disk",
-                cause=node.quorum_paths.partition("; ")[0],
+                cause=node.quorum_paths,
                 next_step="Check its storage connections with: multipath -ll",
             )
 
@@ -268,7 +270,7 @@ def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
             "cluster quorum set disk --path PATH" if config.quorum.on_disk else "cluster quorum set-witness LOCATION"
         )
         step = advice(f"{repair}, or choose another with '{choice}'. Then run:", "validate")
-        if is_credential_rejected(trouble):
+        if CredentialRejected.occurs_in(trouble) or CredentialRejected.occurs_in(node.quorum_trouble):
             step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
         yield of_node(node.name)(
             code="quorum-device-unusable",
@@ -294,7 +296,7 @@ def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
 
 
 def _down(snapshot: Snapshot, node: Node) -> Problem:
-    name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
+    name, start, since_ms = node.name, f"Start the service on {node.name}: systemctl start clussvc", node.down_ms
     links, repair = link_obstacle(snapshot.config, snapshot.view, node.id) or ("", "")
     if node.vacant:
         code, summary, cause = "node-joining", "is being replaced", "its new machine has not joined yet"

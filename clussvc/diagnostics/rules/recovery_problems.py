@@ -91,7 +91,7 @@ def _cut_short(group: Group, node: str, common_ms: int) -> Problem:
         "wait-cut-short",
         f"{group.name} would wait only {seconds(common_ms)} for {node}",
         f"Give the groups on {node} the same FailoverDelay, or keep those that cannot wait on another node.",
-        cause="its groups fail over together after the fence, and another one must do so sooner",
+        cause=f"with required fencing, the shortest FailoverDelay on {node} applies to all its groups",
     )
 
 
@@ -103,7 +103,7 @@ def _unchecked(config: Config, group: Group) -> Iterator[Problem]:
             "failover-cost-unknown",
             f"The cost of a failover of {group.name} is unknown",
             f"If it is slow to start, {check}.",
-            cause=f"{resource.name} was started without a readiness check, so the group does not wait for its sake",
+            cause=f"{resource.name} was started without a readiness check, so its start time adds no failover delay",
         )
 
 

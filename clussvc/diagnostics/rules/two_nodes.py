@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.fencing import TieUnbroken
 from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import QuorumKind
-from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView
 from clussvc.quorum.repair_advice import force_command
 from clussvc.state.nodes.fence_levels import verified_levels
@@ -48,7 +48,8 @@ def _why_fencing_is_unused(config: Config) -> str:
 
 def tie_cause(view: LiveView) -> str:
     """Return what the node does about a tie without the remedy, for use beside :func:`survivor_advice`."""
-    return split_tie(view.tie)[0]
+    unbroken = TieUnbroken.within(view.tie)
+    return unbroken.cause if unbroken else view.tie
 
 
 def lost_peer(config: Config, view: LiveView) -> Node | None:

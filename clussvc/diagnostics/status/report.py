@@ -82,6 +82,7 @@ def cluster_report(
             "held": view.holds_quorum,
             "type": config.quorum.kind.value,
             "votes": view.votes_held,
+            "total": 1 if config.quorum.on_disk else len(config.voters),
             "needed": view.votes_needed,
             "tolerates_node_failure": tolerates_node_failure,
         },

@@ -20,6 +20,7 @@ from typing import Protocol
 
 from clussvc.groups.autonomy.permits import PeersConsulted, Permit, own_instances
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.phases import ServiceIsStopping
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group, Move
@@ -134,7 +135,7 @@ class HeldInstances:
             held.detached_ms = now_ms
         held.was_started = True
         if standing.is_stopping:
-            held.retirement = Move(to=None, cause=MoveCause.NODE_STOPPING, because="the service is stopping")
+            held.retirement = Move(to=None, cause=MoveCause.NODE_STOPPING, because=ServiceIsStopping())
         elif not is_own:
             held.retirement = instance.move or _stop("it is no longer this node's")
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc.migrations.sentences.sentence import Read, Sentence, Wording, Write
 from clussvc.model.facts.fact import Fact
-from clussvc.model.facts.nodes import down, events, fencing, networks, outages, releasing
+from clussvc.model.facts.nodes import devices, down, events, fencing, links, networks, outages, releasing, timing
 from clussvc.model.records import Record
 from clussvc.model.user_input.phrases import joined
 
@@ -113,6 +113,7 @@ _DOWN_REASONS: Final = (
     Sentence(down.ClusterShutdown, "the whole cluster was shutting down"),
     Sentence(down.RecoveredFromBackup, "the cluster was recovered from a backup"),
     Sentence(fencing.PoweredOff, "fence device {device} powered it off because {because:RecordFencing.because}"),
+    Sentence(fencing.PoweredOffByHand, "fence device {device} powered it off at an administrator's request"),
     Sentence(fencing.PoweredOffInTie, "fence device {device} powered it off to break a tie"),
     _QUORUM_ENDS,
 )
@@ -140,6 +141,18 @@ _OUTAGE_REASONS: Final[Sequence[Wording]] = (
     Sentence(releasing.StopWasRequested, "the service was asked to stop"),
     _QUORUM_ENDS,
 )
+_LEASE_REASONS: Final = (
+    Sentence(timing.LeaseCapped, "MaximumLease is {maximum_ms:number}, although {need:Config.lease_because}"),
+    Sentence(timing.LeaseAtMinimum, "MinimumLease is {minimum_ms:number}"),
+    Sentence(timing.NoRecentDelays, "no recent delay was longer than {harmless_ms:number} ms"),
+    Sentence(timing.QuorumUsesDevice, "the quorum depends on the response time of a disk or a witness"),
+    Sentence(timing.FailoverAwaitsFence, "every failover waits for a fence device"),
+    Sentence(timing.TooFewNodes, "the cluster has fewer than three nodes"),
+    Sentence(timing.ClusterIsLarge, "the cluster has more than {nodes:number} nodes or {resources:number} resources"),
+    Sentence(timing.TypeStopsSlowly, "resources of the type {type} need the full release budget"),
+    Sentence(timing.NodeNeedsLease, "{node:word} {need:NodeNeedsLease.need}"),
+)
+_PAUSED: Final = ": its machine was paused or overloaded. {advice}"
 
 SENTENCES: Final[Mapping[str, Sequence[Wording]]] = {
     "NodeUp.because": _ADMISSIONS,
@@ -153,7 +166,28 @@ SENTENCES: Final[Mapping[str, Sequence[Wording]]] = {
         Sentence(down.OwnerRejoined, "{node:word} rejoined and released its groups"),
     ),
     "Move.because": (Sentence(down.OwnerIsStopping, "{node:word} is being stopped"),),
+    "Config.lease_because": _LEASE_REASONS,
+    "NodeNeedsLease.need": (Sentence(timing.NotMeasuredYet, "has not completed its first quiet period"),),
+    "ReportStall.message": (
+        Sentence(timing.NodeStalled, "{node:word} stalled for {stall_ms:number} ms" + _PAUSED, {"unreported": 0}),
+        Sentence(
+            timing.NodeStalled,
+            "{node:word} stalled for {stall_ms:number} ms, after {unreported:number} more since its previous report"
+            + _PAUSED,
+        ),
+    ),
+    "ReportNodeFault.because": (
+        Sentence(links.LinkRecovered, "A link fault has ended: {node:word} communicates with {peers:names} again"),
+    ),
+    "ReportQuorumAccess.trouble Node.quorum_trouble": (
+        Sentence(
+            devices.CredentialRejected,
+            "{server:word} rejects the credential ({response}); it is wrong, has expired or lacks the right to"
+            " {action}",
+        ),
+    ),
     "Interface.trouble": (
+        Sentence(networks.NoCarrier, "the link {adapter} is down or has no carrier"),
         Sentence(
             networks.OnlyPeerUnreachable,
             "it does not reach the only other node there, and either of them may be at fault",
@@ -206,9 +240,30 @@ def _network_change(record: Record, read: Read) -> Record:
     return _told(record, cut_off, because)
 
 
+def _stall(record: Record, read: Read) -> Record:
+    return replace(record, message=read(record.message, "ReportStall.message"))
+
+
+def _trouble(record: Record, read: Read) -> Record:
+    because = read(record.because, "ReportNodeFault.because")
+    return _told(record, events.NodeTrouble(because=because), because)
+
+
+def _attributes(record: Record, read: Read) -> Record:
+    match = re.fullmatch(r"The (transient|permanent) attributes of node \S+ were changed: (.*)\.", record.message)
+    if match is None:
+        return record
+    names, transient = tuple(match[2].split(", ")), match[1] == "transient"
+    message = events.NodeAttributesChanged(node=record.object, names=names, transient=transient)
+    return _told(record, message, record.because)
+
+
 EVENTS: Final[Mapping[str, Callable[[Record, Read], Record]]] = {
     "node.down": _node_down,
     "node.stopped": _node_stopped,
+    "node.stalled": _stall,
+    "node.trouble": _trouble,
+    "node.attributes": _attributes,
     "node.outage": _outage,
     "cluster.outage": _outage,
     "network.cut-off": _network_change,

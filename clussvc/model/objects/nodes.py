@@ -80,7 +80,7 @@ class Node:
     """
     quorum_trouble: Text = ""
     """Why the node cannot use the quorum disk or the witness, as it last reported; empty if it can."""
-    quorum_paths: str = ""
+    quorum_paths: Text = ""
     """Which of its paths to a multipath quorum disk are lost, and the remedy, as it last reported; empty if none."""
     needed_lease_ms: int = 0
     """The lease that the node last reported it needs under the timing profile ``auto``; 0 before its first report."""

@@ -35,11 +35,6 @@ def silences_in(because: str) -> dict[str, int]:
     }
 
 
-def is_heartbeat_timeout(because: str) -> bool:
-    """Return whether a node was declared down for its silence."""
-    return "no heartbeat" in because
-
-
 def silence_ms(record: Record) -> int:
     """Return how long a node had been silent when it was declared down, or 0."""
     match = re.search(r"(\d+) ms", record.because) if record.name == "node.down" else None

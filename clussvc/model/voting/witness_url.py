@@ -19,8 +19,6 @@ from clussvc.model.errors import ClusterError
 
 DAEMON_PORT: Final = 3346
 CREDENTIAL_LENGTH_MAX: Final = 4_096
-CREDENTIAL_REJECTED: Final = "rejects the credential"
-"""The phrase by which status recognises that problem in a node's report."""
 CLIENT_NAME: Final = r"[a-z0-9][a-z0-9_.-]{0,62}"
 """The name under which a witness daemon knows a cluster."""
 DAEMON_CREDENTIAL: Final = re.compile(rf"witness1:({CLIENT_NAME}):([0-9a-f]{{64}}):([0-9a-f]{{64}})")

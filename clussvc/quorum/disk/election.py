@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import DiskIsCopy, TooFarBehindDisk
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.quorum.disk import arbitration
@@ -17,7 +18,6 @@ from clussvc.quorum.disk.applied_log import AppliedLog
 from clussvc.quorum.disk.arbitration import OwnerWatch
 from clussvc.quorum.disk.health import STALE, DiskHealth
 from clussvc.quorum.disk.layout import NodeSlot, Superblock
-from clussvc.quorum.disk.messages import FORCE_QUORUM_HINT
 from clussvc.quorum.disk.reservation import DiskReservation
 from clussvc.quorum.disk.slots import SlotAccess
 from clussvc.quorum.disk.tasks import DiskContext, DiskOutbox, Request, Withdrawn
@@ -88,12 +88,7 @@ class DiskCandidate:
         wrote = self._context.owner_wrote
         slots = yield from self._slots.read(max(nodes, wrote[0] if wrote else 0))
         if wrote is not None and not self._slots.reset_wanted and is_stale(slots, *wrote):
-            raise ClusterError(
-                STALE,
-                "the quorum disk that this node sees is missing the owner's writes: it is a copy, or was restored "
-                "from one. Check that this path is the same disk on every node. If the disk no longer has an owner, "
-                f"start the last owner with 'cluster node start NODE --resetquorumlog', or {FORCE_QUORUM_HINT}",
-            )
+            raise ClusterError(STALE, DiskIsCopy())
         return slots
 
     def poll(self) -> Generator[Request, bytes, Elected | None]:
@@ -114,10 +109,7 @@ class DiskCandidate:
 
     def _run_election(self, slots: arbitration.Slots) -> Generator[Request, bytes, Elected | None]:
         if self._watch.owner is None and self._applied.index < self._block.base_index:
-            behind = (
-                "the quorum disk is empty, and this node is too far behind to start its log. Start a node that was "
-                f"up when this disk was chosen; if none is left, {FORCE_QUORUM_HINT}"
-            )
+            behind = TooFarBehindDisk()
             self._out.put_problem("quorum-behind", behind)
             self._health.failed("quorum-behind", behind)
             return None

@@ -26,6 +26,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, assert_never
 
+from clussvc.model.facts.nodes.devices import DiskHasOtherOwner, DiskLeaseExpired
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.model.settings import DiskTiming
@@ -273,7 +274,7 @@ class QuorumDiskLog:
         assert now_ms >= self._context.now_ms, (now_ms, self._context.now_ms)
         self._context.now_ms = now_ms
         if self._lease.role is not DiskRole.FOLLOWING and now_ms >= self._lease.until_ms:
-            self._owner.lose("the quorum disk did not respond in time, so this node's disk lease has expired")
+            self._owner.lose(DiskLeaseExpired())
         self._forwarded.expire()
         self._owner.writer.expire()
 
@@ -296,7 +297,7 @@ class QuorumDiskLog:
         if (epoch < self._tracker.epoch and not leaderless) or (role is DiskRole.OWNER and epoch <= self._lease.epoch):
             return False
         if role is not DiskRole.FOLLOWING and epoch > self._lease.epoch:
-            self._owner.lose("another node owns the quorum disk")
+            self._owner.lose(DiskHasOtherOwner())
         self._tracker.record_contact()
         self._tracker.follow(sender, epoch)
         self._followers.send(sender, Ack(epoch=epoch, index=self._applied.index))

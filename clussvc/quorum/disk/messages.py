@@ -9,9 +9,6 @@ from typing import Protocol
 
 from clussvc.model.ids import NodeId
 
-FORCE_QUORUM_HINT = "force quorum with 'cluster node start NODE --force-quorum NODE,...'"
-"""The remedy of last resort, for messages about a disk that no node can use."""
-
 # --- the device ------------------------------------------------------------------------------------------------------
 
 

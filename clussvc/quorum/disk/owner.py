@@ -15,6 +15,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import DiskRejectsNode, DiskReleased, DiskTakenOver, QuorumWasSwitched
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.quorum.disk import arbitration, layout
@@ -52,7 +53,7 @@ from clussvc.quorum.disk.tasks import (
     TaskScheduler,
     Withdrawn,
 )
-from clussvc.quorum.disk.writer import QUORUM_CHANGED, DiskLogWriter
+from clussvc.quorum.disk.writer import DiskLogWriter
 
 if TYPE_CHECKING:
     import random
@@ -240,7 +241,7 @@ class DiskOwner:
                 self._reservation.lost()
                 self._rival = None
                 if not follows:
-                    self.lose(f"the quorum disk rejects this node: {error.detail}")
+                    self.lose(DiskRejectsNode(error=error.detail))
             elif error.code != "device-lost":
                 # The disk is the wrong one or is damaged, and every poll reopens it.
                 self._candidate.next_poll_ms = now_ms + UNSUITABLE_RETRY_MS
@@ -412,7 +413,7 @@ class DiskOwner:
         if not self._is_overtaken(slots, epoch):
             return False
         self._rival = None
-        self.lose("another node is taking over the quorum disk because it did not see this node renew its disk lease")
+        self.lose(DiskTakenOver())
         return True
 
     def _renew(self) -> Task:
@@ -423,7 +424,7 @@ class DiskOwner:
         if self._yielding:
             yield from self._slots.write(lambda mine: replace(mine, held=False, wants=False))
             yield from self._reservation.release()
-            self.lose("it was released")
+            self.lose(DiskReleased())
             return
         try:
             yield from self._slots.write(self.writer.with_tail)
@@ -481,7 +482,7 @@ class DiskOwner:
         if self._lease.role is DiskRole.OWNER:
             self._followers.send_last_entries()
         if held:
-            self.lose(QUORUM_CHANGED)
+            self.lose(QuorumWasSwitched())
             self._tasks.begin(RENEWING, self._leave())
         self._tracker.forget_owner()
 

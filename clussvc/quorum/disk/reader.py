@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import DiskLogDamaged
 from clussvc.quorum.disk import encryption, layout
 from clussvc.quorum.disk.applied_log import AppliedLog
 from clussvc.quorum.disk.encryption import DiskCipher
@@ -14,7 +15,7 @@ from clussvc.quorum.disk.layout import (
     LogLocation,
     Superblock,
 )
-from clussvc.quorum.disk.messages import FORCE_QUORUM_HINT, Read, Write
+from clussvc.quorum.disk.messages import Read, Write
 from clussvc.quorum.disk.tasks import Task
 
 
@@ -36,11 +37,7 @@ class LogReader:
             yield from self._read_snapshot(location)
             yield from self._replay(location)
         except LogDamaged as damage:
-            raise ClusterError(
-                "quorum-damaged",
-                f"the log on the quorum disk cannot be taken over: {damage}. Start a node with --resetquorumlog to "
-                f"recreate the log from that node's configuration, or {FORCE_QUORUM_HINT}",
-            ) from damage
+            raise ClusterError("quorum-damaged", DiskLogDamaged(damage=str(damage))) from damage
 
     def _read_snapshot(self, location: LogLocation) -> Task:
         if location.image_index < self._applied.index:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import DiskReinitialized
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.quorum.disk import arbitration, layout
@@ -22,7 +23,7 @@ from clussvc.quorum.disk.layout import (
     NodeSlot,
     Superblock,
 )
-from clussvc.quorum.disk.messages import FORCE_QUORUM_HINT, DiskFailed, Read, Write
+from clussvc.quorum.disk.messages import DiskFailed, Read, Write
 from clussvc.quorum.disk.owner_lease import OwnerLease
 from clussvc.quorum.disk.tasks import DiskContext, Request, Task, WriteSlot
 
@@ -86,12 +87,7 @@ class SlotAccess:
             data += yield Read(sector=done, count=min(CHUNK_SECTORS, wanted - done))
         if not self._is_ours(data[:SECTOR_BYTES]):
             # A disk that the cluster has left may have been reinitialized without this node's knowledge.
-            raise ClusterError(
-                "device-unsuitable",
-                "the quorum disk was reinitialized for another cluster or quorum. Start any other node, from which "
-                f"this one learns the current quorum; if there is none, {FORCE_QUORUM_HINT}. To remove this node from "
-                "its cluster, run 'cluster node force-cleanup NODE'",
-            )
+            raise ClusterError("device-unsuitable", DiskReinitialized())
         data = data[FIRST_SLOT_SECTOR * SECTOR_BYTES :]
         copies = layout.decode_copies(data, self._node, self._block.disk)
         if self._mine is None:

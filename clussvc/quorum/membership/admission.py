@@ -1,7 +1,7 @@
 """Admission: the state machine of a node's phases, from service start to exit.
 
-:data:`PHASES` lists what each phase waits for, which triggers end it, where they lead, and which rule of docs/safety.md
-requires that. Nothing else changes a node's phase::
+:data:`PHASES` lists which triggers end each phase, where they lead, and which rule of docs/safety.md requires that.
+Nothing else changes a node's phase::
 
     STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
                                    ^                                       |
@@ -13,14 +13,24 @@ counts (docs/decisions/membership.md).
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.phases import (
+    AwaitsAdmission,
+    AwaitsMonitors,
+    AwaitsRelease,
+    LeftCluster,
+    LeftoversOverdue,
+    NodeStops,
+    ReleaseOverdue,
+    ServiceStarting,
+)
 from clussvc.model.facts.nodes.releasing import DeclaredDown, Evicted
 from clussvc.model.objects.nodes import Node
-from clussvc.model.sentences.details import STOPPING
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.regroup import RESTART_GRACE_MS
 
@@ -56,8 +66,6 @@ class Transition:
 class PhaseSpec:
     """One row of the phase table."""
 
-    waits_for: str = ""
-    """Human-readable text. ``{monitors}`` and ``{missing}`` are replaced by what currently blocks the node."""
     acts: bool = False
     """Whether resources may run on the node under its current incarnation and lease."""
     transitions: Mapping[Trigger, Transition]
@@ -73,11 +81,9 @@ _TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
 
 PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
     NodePhase.STARTING: PhaseSpec(
-        waits_for="it is waiting for {monitors} to start and to stop any leftover resources",
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.ASKING: PhaseSpec(
-        waits_for="it is waiting for {missing}",
         transitions={
             Trigger.ADMITTED: Transition(
                 to=NodePhase.MEMBER, rule="R2: only a NodeUp with no lease gap before it makes a node active"
@@ -91,7 +97,6 @@ PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
         transitions={Trigger.OVER: _TO_RELEASING, Trigger.HANDED_OVER: Transition(to=NodePhase.STOPPING)},
     ),
     NodePhase.RELEASING: PhaseSpec(
-        waits_for="it is waiting for all resources to be suspended or terminated",
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.STOPPING: PhaseSpec(
@@ -117,23 +122,19 @@ class Admission:
         self.open_request = 0
         """Number of the open admission request; 0 if there is none."""
         self.request_count = 0
-        self.note = "the service is starting"
+        self.note: str = ServiceStarting()
         """Why the node entered its phase."""
         self.stop_wanted = False
         self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
         """Deadline of the current phase."""
 
-    def describe(self, monitors: list[str], missing: str, problems: str) -> str:
-        """Describe why the node entered its phase and what it is waiting for.
-
-        ``monitors`` are those that are not ready, ``missing`` is what the node needs for a lease, and ``problems``
-        describes its health problems.
-        """
-        missing = "the coordinator to admit it" if self.open_request else missing
-        waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
-        return "; ".join(
-            part for part in (self.note, waits.format(monitors=", ".join(monitors), missing=missing), problems) if part
-        )
+    def describe_wait(self, monitors: list[str], lease_obstacle: Callable[[], Fact]) -> str:
+        """Return what the node is waiting for in its phase, if anything. ``monitors`` are those that are not ready."""
+        if self.phase is NodePhase.STARTING and monitors:
+            return AwaitsMonitors(monitors=tuple(monitors))
+        if self.phase is NodePhase.ASKING:
+            return AwaitsAdmission() if self.open_request else lease_obstacle()
+        return AwaitsRelease() if self.phase is NodePhase.RELEASING else ""
 
     def _transition(self, trigger: Trigger, note: str) -> None:
         transition = PHASES[self.phase].transitions.get(trigger)
@@ -189,7 +190,7 @@ class Admission:
 
     def released(self, reason: str, until_ms: int) -> None:
         """End the incarnation. All resources must be suspended or terminated by ``until_ms``."""
-        self._transition(Trigger.OVER, f"it released what needs quorum because {reason}")
+        self._transition(Trigger.OVER, LeftCluster(because=reason))
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:
@@ -198,10 +199,8 @@ class Admission:
             return ""
         self.until_ms = None
         if self.phase is NodePhase.STARTING:
-            return (
-                f"resources left by the previous service process were not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
-            )
-        return "resources were not terminated within the release budget"
+            return LeftoversOverdue(limit_ms=LEFTOVERS_TIMEOUT_MS)
+        return ReleaseOverdue()
 
     def paused(self, until_ms: int) -> None:
         """Extend the clean-up deadline after a pause of the process, so that queued monitor reports are
@@ -239,7 +238,7 @@ class Admission:
 
     def handed_over(self, until_ms: int) -> None:
         """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
-        self._transition(Trigger.HANDED_OVER, STOPPING)
+        self._transition(Trigger.HANDED_OVER, NodeStops())
         self.until_ms = until_ms
 
     def ended(self) -> None:

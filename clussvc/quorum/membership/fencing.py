@@ -33,8 +33,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Text
+from clussvc.model.facts.nodes.combining import all_of, bounded
 from clussvc.model.facts.nodes.down import NotAdmitted
-from clussvc.model.facts.nodes.fencing import CleanupStuck, PoweredOff, ResourcesNotTerminated, UnreachableBeforeFence
+from clussvc.model.facts.nodes.fencing import (
+    CleanupStuck,
+    DeviceDisabled,
+    DeviceFailed,
+    FenceInProgress,
+    NoFenceDevice,
+    NotUnfenced,
+    PoweredOff,
+    ResourcesNotTerminated,
+    StillSendsHeartbeats,
+    UnreachableBeforeFence,
+)
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
@@ -88,7 +101,7 @@ class FenceOrder:
 
     ticket: int
     devices: tuple[FenceDevice, ...]
-    reason: str
+    reason: Text
     breaks_tie: bool = False
     """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
 
@@ -268,7 +281,7 @@ class FenceCoordinator:
                 if off:
                     attempt.off_ms = now_ms
                 else:
-                    attempt.failures.append(f"{attempt.device}: {detail}")
+                    attempt.failures.append(DeviceFailed(device=attempt.device, error=detail))
 
     def blocked_nodes(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
         """Return the nodes that are down or request readmission while a device is still working on them.
@@ -279,7 +292,7 @@ class FenceCoordinator:
             return {}
         self._in_progress = {ticket: held for ticket, held in self._in_progress.items() if now_ms < held[1]}
         return {
-            member.id: f"fence device {device.name} is still powering it off"
+            member.id: FenceInProgress(device=device.name)
             for device, _, _ in self._in_progress.values()
             if (member := config.nodes.get(device.node))
             and (not member.up or requests_readmission(config, table, member, now_ms))
@@ -368,9 +381,7 @@ class FenceCoordinator:
         """Count a device's success as a failure if the node's heartbeats contradict it."""
         if attempt.off_ms is not None and self._heartbeat_after(table, member, attempt.off_ms):
             # The device reports false results, or powers off another machine.
-            attempt.failures.append(
-                f"{attempt.device}: it reported {member.name} as off, but {member.name} is still sending heartbeats"
-            )
+            attempt.failures.append(StillSendsHeartbeats(device=attempt.device, node=member.name))
             attempt.off_ms = None
 
     def _next_order(self, config: Config, member: Node, attempt: _Attempt, now_ms: int) -> FenceOrder | None:
@@ -384,9 +395,9 @@ class FenceCoordinator:
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
-            disabled = (f"{each.name}: it is disabled" for each in disabled_devices(config, member.id))
-            failures = "; ".join([*attempt.failures, *disabled]) or "it no longer has a fence device"
-            attempt.reported_failure = failures[:REASON_LENGTH_MAX]
+            disabled = (DeviceDisabled(device=device.name) for device in disabled_devices(config, member.id))
+            failures = all_of(*attempt.failures, *disabled) or NoFenceDevice()
+            attempt.reported_failure = bounded(failures, REASON_LENGTH_MAX)
             attempt.retry_ms = now_ms + RETRY_MS
             return None
         self._ticket += 1
@@ -438,7 +449,7 @@ def still_fenced_nodes(config: Config, table: HeartbeatTable, now_ms: int) -> di
     if not config.fence_devices:
         return {}
     return {
-        member.id: f"{member.name} could not be unfenced"
+        member.id: NotUnfenced(node=member.name)
         for member in config.nodes.values()
         if member.unfence_failure and not requests_readmission(config, table, member, now_ms)
     }

@@ -15,6 +15,7 @@ from dataclasses import replace
 from operator import is_not
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import all_of, is_same_report
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.networks import Interface
 from clussvc.state.nodes.connectivity import (
@@ -80,7 +81,7 @@ class InterfaceReporter:
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         reported = config.nodes[self._node].interfaces
         view = own_view(config, self._node, links=self._links, reachable=self._reachable, recently_reachable=lately())
-        if view == reported:
+        if is_same_report(view, reported):
             self._since_ms, self._next_ms = None, now_ms + QUIET_INTERVAL_MS
             return None
         if self._since_ms is None:
@@ -115,7 +116,7 @@ class InterfaceReporter:
     def total_fault(self, positions: Iterable[int]) -> str:
         """Return the problems of these addresses if each of them has one, and otherwise an empty string."""
         problems = [self._links.get(position, LinkStatus()).problem for position in sorted(positions)]
-        return "; ".join(problems) if all(problems) else ""
+        return all_of(*problems) if all(problems) else ""
 
     def reset(self) -> None:
         """Restart the debounce timer for a new incarnation."""

@@ -13,8 +13,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Text
+from clussvc.model.facts.nodes.combining import all_of
+from clussvc.model.facts.nodes.health import (
+    KeysDiffer,
+    KeysMayDiffer,
+    Lagging,
+    LostRaftLog,
+    NotConnected,
+    OnlyTcpWorks,
+    PortMustBeOpen,
+    Unhealthy,
+    own_fault,
+)
+from clussvc.model.facts.nodes.links import CertificateProblem, ClosedByPeer
 from clussvc.model.ids import NodeId
-from clussvc.model.sentences.details import is_closed_by_peer
 from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault
 from clussvc.model.view import LinkFault
@@ -51,7 +64,7 @@ class LinkProblem:
 
     kind: str
     """Identifies the problem. The text can change while the problem lasts, because it quotes the latest error."""
-    text: str
+    text: Text
 
 
 def diagnose_peer(
@@ -69,21 +82,12 @@ def diagnose_peer(
     reason = probe.unreachable.get(peer)
     if heartbeat is None or silent_ms is None or silent_ms > timing.lease_ms:
         if fault is not HealthFault.NONE:
-            return LinkProblem(
-                kind=fault.value,
-                text=f"{_describe_fault(label.name, fault, reason)}; it has stopped all its resources until it"
-                " recovers",
-            )
+            return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason, has_withdrawn=True))
         if reason is not None:
             return _key_mismatch(label.name, my_name, reason)
         if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, timing.lease_ms):
             return None
-        return LinkProblem(
-            kind=TCP_ONLY,
-            text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
-            f"do not arrive at {my_name}. Run 'cluster status' on {label.name} to see whether its service hangs or is "
-            "waiting for a new Raft log; otherwise open that port in the firewalls between them",
-        )
+        return LinkProblem(kind=TCP_ONLY, text=OnlyTcpWorks(node=label.name, observer=my_name, port=label.port))
     if fault is not HealthFault.NONE:
         return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason))
     return None
@@ -91,29 +95,19 @@ def diagnose_peer(
 
 def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
     """Return a problem if a node sends no valid heartbeats and its TCP connection fails because of its keys."""
-    if "certificate" not in reason and is_closed_by_peer(reason):
+    if CertificateProblem.occurs_in(reason):
+        return LinkProblem(kind="different keys", text=KeysDiffer(node=name, observer=my_name, error=reason))
+    if ClosedByPeer.occurs_in(reason):
         # In TLS 1.3 the client finishes its handshake before the server has verified its certificate.
         # A service that stops or crashes closes the connection in the same way, so this is no proof.
-        return LinkProblem(
-            kind="different keys",
-            text=f"{name} has just stopped, or it does not accept {my_name} ({reason}). If this lasts while its "
-            "service runs, they may have different keys, as after a restore to a state before"
-            " 'cluster certificate rotate-keys'",
-        )
-    if "certificate" not in reason:
-        return None
-    return LinkProblem(
-        kind="different keys",
-        text=f"{name} and {my_name} have different keys ({reason}). A node that was restored to a state before "
-        "'cluster certificate rotate-keys' cannot rejoin: evict it, run 'cluster node"
-        " force-cleanup NODE' on it, and add it again",
-    )
+        return LinkProblem(kind="different keys", text=KeysMayDiffer(node=name, observer=my_name, error=reason))
+    return None
 
 
-def _describe_fault(name: str, fault: HealthFault, reason: str | None) -> str:
+def _describe_fault(name: str, fault: HealthFault, reason: str | None, *, has_withdrawn: bool = False) -> Unhealthy:
     """Describe a fault, with the connection error that this node sees if it is relevant."""
-    suffix = f" ({reason})" if reason is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
-    return f"{name} is unhealthy: {fault.value}{suffix}"
+    error = reason if reason is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
+    return Unhealthy(node=name, fault=own_fault(fault, error, has_withdrawn=has_withdrawn))
 
 
 def diagnose_self(
@@ -122,21 +116,15 @@ def diagnose_self(
     """Describe this node's own fault, with the remedy if one is known."""
     # A disk fault comes first, because the node could not store a new log.
     if lost_log and not fault.is_disk_fault:
-        return LinkProblem(
-            kind="lost log",
-            text=f"{me.name} has lost its Raft log, and sends no heartbeats until it has a new one: run "
-            "'cluster quorum renew-log' on another node",
-        )
+        return LinkProblem(kind="lost log", text=LostRaftLog(node=me.name))
     if fault is HealthFault.NONE:
         return None
     reason = probe.unwritable if fault.is_disk_fault else ""
     if fault is HealthFault.DEAF:
-        reason = f"its TCP port {me.port} must be open to all other nodes"
+        reason = PortMustBeOpen(port=me.port)
     elif fault is HealthFault.MUTE and leader is not None:
         reason = probe.unreachable.get(leader, "")
-    return LinkProblem(
-        kind=fault.value, text=f"{me.name} is unhealthy: {fault.value}{f' ({reason})' if reason else ''}"
-    )
+    return LinkProblem(kind=fault.value, text=Unhealthy(node=me.name, fault=own_fault(fault, reason)))
 
 
 class LinkDiagnosis:
@@ -204,9 +192,7 @@ class LinkDiagnosis:
     def summary(self) -> str:
         """Summarize the problems in one sentence, for the status of a node that is not a member."""
         first = list(self.problems.values())[:SUMMARY_MAX]
-        more = len(self.problems) - len(first)
-        first += [self._own_links] if self._own_links else []
-        return "; ".join([*first, *([f"and {more} more with problems"] if more else [])])
+        return all_of(*first, self._own_links, omitted=len(self.problems) - len(first))
 
 
 class LogLag:
@@ -248,7 +234,7 @@ def unhealthy_nodes(
     for member in config.nodes.values():
         if member.id == node:
             if own is not HealthFault.NONE:
-                found[node] = f"{member.name} is unhealthy: {own.value}"
+                found[node] = Unhealthy(node=member.name, fault=own_fault(own))
             continue
         heartbeat = table.last(member.id)
         if heartbeat is None:
@@ -256,7 +242,7 @@ def unhealthy_nodes(
         if heartbeat.fault is not HealthFault.NONE:
             found[member.id] = _describe_fault(member.name, heartbeat.fault, probe.unreachable.get(member.id))
         elif member.id in probe.unreachable and not heartbeat.healthy:
-            found[member.id] = f"{member.name} is unreachable: {probe.unreachable[member.id]}"
+            found[member.id] = NotConnected(node=member.name, error=probe.unreachable[member.id])
         elif lag.behind(heartbeat.index):
-            found[member.id] = f"{member.name} lags behind the replicated log"
+            found[member.id] = Lagging(node=member.name)
     return found

@@ -26,6 +26,7 @@ from clussvc.model.facts.nodes.down import (
     RestartStuck,
     Withdrew,
 )
+from clussvc.model.facts.nodes.health import ReleaseTooOld
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.nodes import Node
@@ -316,13 +317,13 @@ def admit(
 
 def outdated_nodes(config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
     """Return the nodes that request admission although they could not read the log, each with the reason."""
-    outdated = {}
+    outdated: dict[NodeId, str] = {}
     for member in config.nodes.values():
         heartbeat = table.last(member.id)
         if heartbeat is None or heartbeat.may_support(config.level):
             continue
         if requests_readmission(config, table, member, now_ms):
-            outdated[member.id] = f"its release does not support the cluster's functional level {config.level}"
+            outdated[member.id] = ReleaseTooOld(level=config.level)
     return outdated
 
 

@@ -12,6 +12,9 @@ import structlog
 from clussvc.core.events import FenceFinished, UnfenceFinished
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.combining import all_of, bounded
+from clussvc.model.facts.nodes.fencing import DeviceFailed
+from clussvc.model.facts.nodes.phases import ResourcesLeft, WhileRunning
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.ports import fence_agents
@@ -110,7 +113,8 @@ class FencingManager:
 
         def run() -> None:
             problems = _for_each(devices, lambda device: self._unfence_device(device, node))
-            self._on_result(UnfenceFinished(failure="; ".join(f"{name}: {text}" for name, text in problems.items())))
+            failures = (DeviceFailed(device=name, error=error) for name, error in problems.items())
+            self._on_result(UnfenceFinished(failure=all_of(*failures)))
 
         threading.Thread(target=run, name="unfence", daemon=True).start()
 
@@ -177,7 +181,7 @@ class FencingManager:
 
     def _note(self, device: FenceDevice, step: FenceStep, because: str) -> None:
         self._record(
-            RecordFencing(node=device.node, device=device.name, step=step, because=because[:REASON_LENGTH_MAX])
+            RecordFencing(node=device.node, device=device.name, step=step, because=bounded(because, REASON_LENGTH_MAX))
         )
 
     def use(self, device: FenceDevice, action: str, node: str, *, timeout_ms: int) -> None:
@@ -268,9 +272,9 @@ def _for_each(devices: Sequence[FenceDevice], work: Callable[[FenceDevice], None
 
 
 def with_suspects(reason: str, config: Config, node: NodeId) -> str:
-    """Append the names of the resources that ``reason`` mentions by id, or else of those that the node was running."""
-    own = [each for each in config.resources.values() if config.groups[each.group].owner == node]
-    named = [each.name for each in own if each.id in reason]
-    ran = [each.name for each in own if each.state is not ResourceState.OFFLINE]
-    names = ", ".join((named or ran)[:10]) + (" and more" if (named or ran)[10:] else "")
-    return f"{reason} ({'' if named else 'it ran '}{names})" if names else reason
+    """Add the resources that the node was running to a reason for self-fencing that names none."""
+    own = (resource for resource in config.resources.values() if config.groups[resource.group].owner == node)
+    running = [resource.name for resource in own if resource.state is not ResourceState.OFFLINE]
+    if not running or ResourcesLeft.occurs_in(reason):
+        return reason
+    return WhileRunning(because=reason, resources=tuple(running[:10]), omitted=len(running[10:]))

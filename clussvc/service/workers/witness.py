@@ -21,6 +21,7 @@ from clussvc.consensus.devices.witness_access import measure_decision_ms, open_w
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.devices import WitnessHangs, WitnessLostDecision
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import is_daemon_url, is_store_url
 from clussvc.quorum.virtual_voter import WitnessDecision
@@ -231,7 +232,7 @@ class WitnessManager:
     def _reporting_delay(self, witness: Witness) -> Iterator[None]:
         """Report the witness as unreachable if the block hangs, as it may for minutes on a dead file server."""
         late = WitnessChecked(
-            problem=f"{witness.path} has not responded for {CHECK_S:.0f} s", silent_ms=round(1000 * CHECK_S)
+            problem=WitnessHangs(path=witness.path, waited_ms=round(1_000 * CHECK_S)), silent_ms=round(1000 * CHECK_S)
         )
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True
@@ -247,7 +248,7 @@ class WitnessManager:
                 access = self._open(witness)
                 access.check()
                 if self._known is not None and self._known[0] == witness.token and access.restore(self._known[1]):
-                    return "it was restored from a backup and had lost a decision, which this node has written again"
+                    return WitnessLostDecision()
         except ClusterError as error:
             return error.message
         return ""

@@ -7,6 +7,20 @@ from dataclasses import replace
 
 from clussvc.model.config import Config
 from clussvc.model.facts.changes.objects import FenceDevicePropertiesSet
+from clussvc.model.facts.nodes.fencing import (
+    FenceDeviceCreated,
+    FenceDeviceDeleted,
+    FencingCancelled,
+    NodeWasFenced,
+    NoFenceDevice,
+    RunsNoResources,
+    SelfFencingSet,
+    SwitchedOff,
+    SwitchedOn,
+    SwitchOffFailed,
+    SwitchOffRequested,
+    SwitchOnFailed,
+)
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -54,7 +68,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     device = _changed(blank, update, level=config.level)
     if isinstance(device, Report):
         return device
-    message = f"Fence device {device.name} was created: {device.agent} can power off node {node.name}."
+    message = FenceDeviceCreated(device=device.name, agent=device.agent, node=node.name)
     return Accepted(
         config=_with_possible_fence(_with_device(config, device), device),
         records=event_records("fence.created", message, kind="fence", subject=device.name, node=node.name),
@@ -67,7 +81,7 @@ def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
     if device is None:
         return fence_device_not_found(update.device)
     left = {known: other for known, other in config.fence_devices.items() if known != device.id}
-    message = f"Fence device {device.name} of node {config.node_name(device.node)} was deleted."
+    message = FenceDeviceDeleted(device=device.name, node=config.node_name(device.node))
     return Accepted(
         config=_with_possible_fence(replace(config, fence_devices=left), device),
         records=event_records(
@@ -96,14 +110,14 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
 def record_fencing(config: Config, update: RecordFencing) -> Result:
     """Add a fencing event to the history, even if the node or the device no longer exists."""
     node = config.node_name(update.node)
-    name, severity, what = {
-        "requested": ("fence.requested", Severity.WARNING, "is about to switch off"),
-        "off": ("fence.switched-off", Severity.WARNING, "switched off"),
-        "off-failed": ("fence.switch-failed", Severity.ERROR, "did not confirm that it switched off"),
-        "on": ("fence.switched-on", Severity.INFORMATION, "switched on"),
-        "on-failed": ("fence.switch-failed", Severity.ERROR, "failed to switch on"),
+    name, severity, step = {
+        "requested": ("fence.requested", Severity.WARNING, SwitchOffRequested),
+        "off": ("fence.switched-off", Severity.WARNING, SwitchedOff),
+        "off-failed": ("fence.switch-failed", Severity.ERROR, SwitchOffFailed),
+        "on": ("fence.switched-on", Severity.INFORMATION, SwitchedOn),
+        "on-failed": ("fence.switch-failed", Severity.ERROR, SwitchOnFailed),
     }[update.step]
-    message = f"Fence device {update.device} {what} node {node}: {update.because}."
+    message = step(device=update.device, node=node, because=update.because)
     return Accepted(
         config=config,
         records=event_records(
@@ -117,18 +131,18 @@ def cancel_fencing(config: Config, update: CancelFencing) -> Result:
     node = config.nodes.get(update.node)
     if node is None or node.incarnation != update.incarnation:
         return Accepted(config=config)
-    return end_pending_fence(without_fence_waits(config, node.id), node, "it has reported that it runs no resources")
+    return end_pending_fence(without_fence_waits(config, node.id), node, RunsNoResources())
 
 
 def end_pending_fence(config: Config, node: Node, because: str, *, fenced: bool = False) -> Accepted:
     """Record that a node that is down no longer has to be fenced. Does nothing unless its fence is pending."""
     if not node.fence_pending:
         return Accepted(config=config)
-    name, outcome = ("node.fenced", "was fenced") if fenced else ("node.fencing-cancelled", "will not be fenced")
-    message = f"Node {node.name} {outcome}: {because}."
+    outcome = NodeWasFenced if fenced else FencingCancelled
+    message = outcome(node=node.name, because=because)
     return Accepted(
         config=with_node(config, replace(node, fence_pending=False, fence_failure="")),
-        records=event_records(name, message, kind="node", subject=node.name, because=because, node=node.name),
+        records=event_records(message.code, message, kind="node", subject=node.name, because=because, node=node.name),
     )
 
 
@@ -147,7 +161,7 @@ def _with_possible_fence(config: Config, device: FenceDevice) -> Config:
     if node is None:
         return config
     if not fence_levels(config, node.id):
-        return end_pending_fence(config, node, "it has no usable fence device").config
+        return end_pending_fence(config, node, NoFenceDevice()).config
     return with_node(config, replace(node, fence_pending=True)) if groups_awaiting_fence(config, node.id) else config
 
 
@@ -165,10 +179,8 @@ def set_self_fencing(config: Config, update: SetSelfFencing) -> Result:
         node.id: replace(node, self_fence_methods=(), self_fence_lost=(), self_fence_detail="")
         for node in config.nodes.values()
     }
-    state = f"on, with the method {update.setting}" if update.setting else "off"
-    records = event_records(
-        "cluster.self-fencing", f"Self-fencing was turned {state}.", kind="cluster", subject=config.name
-    )
+    message = SelfFencingSet(method=update.setting)
+    records = event_records("cluster.self-fencing", message, kind="cluster", subject=config.name)
     return Accepted(config=replace(config, self_fencing=update.setting, nodes=nodes), records=records)
 
 

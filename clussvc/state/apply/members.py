@@ -8,6 +8,22 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.events import (
+    NodeAdded,
+    NodeAddressesChanged,
+    NodeEvicted,
+    NodeEvicting,
+    NodeFileChanged,
+    TokenPresented,
+)
+from clussvc.model.facts.nodes.quorum import (
+    VoteChanged,
+    VoterIsDown,
+    VoterLeaves,
+    VotersAgreed,
+    VoterWithoutWeight,
+    VotesMadeOdd,
+)
 from clussvc.model.ids import NODES_MAX, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.credentials import JoinToken
@@ -71,8 +87,8 @@ def admit_node(config: Config, update: AdmitNode) -> Result:
         next_node_id=max(config.next_node_id, node.id + 1),
         tokens={known: other for known, other in config.tokens.items() if known != token.id},
     )
-    message = f"Node {node.name} became a member of cluster {config.name} as node {node.id}."
-    because = "it presented a valid join token"
+    message = NodeAdded(node=node.name, cluster=config.name, number=node.id)
+    because = TokenPresented()
     return Accepted(
         config=admitted,
         records=event_records(
@@ -103,7 +119,7 @@ def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
     )
     if bad is not None:
         return bad
-    message = f"Node {node.name} now has the addresses {', '.join(update.addresses)} and port {update.port}."
+    message = NodeAddressesChanged(node=node.name, addresses=update.addresses, port=update.port)
     return Accepted(
         config=after,
         records=event_records(
@@ -111,7 +127,7 @@ def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
             message,
             kind="node",
             subject=node.name,
-            because="its configuration file was changed",
+            because=NodeFileChanged(),
             node=node.name,
         ),
     )
@@ -140,11 +156,7 @@ def set_voter(config: Config, update: SetVoter) -> Result:
     if not update.voter and down_voters_needed(config, node):
         return vote_needed(node.name, down_voters_needed(config, node))
     changed = replace(with_node(config, replace(node, voter=update.voter)), voters_version=config.voters_version + 1)
-    count = len(changed.voters)
-    message = (
-        f"Node {node.name} {'now has a vote' if update.voter else 'no longer has a vote'}; the number of votes is "
-        f"{count}."
-    )
+    message = VoteChanged(node=node.name, has_vote=update.voter, votes=len(changed.voters))
     return Accepted(
         config=changed,
         records=event_records(
@@ -160,12 +172,12 @@ def set_voter(config: Config, update: SetVoter) -> Result:
 
 def _vote_change_reason(node: Node, update: SetVoter) -> str:
     if update.voter:
-        return "every node that is up uses the current set of voters"
+        return VotersAgreed()
     if node.evicting or node.stopping:
-        return "it is leaving"
+        return VoterLeaves()
     if not node.weight:
-        return "its NodeWeight is 0"
-    return "an odd number of votes prevents a tie" if node.up else "it is down, and votes are dynamic"
+        return VoterWithoutWeight()
+    return VotesMadeOdd() if node.up else VoterIsDown()
 
 
 def down_voters_needed(config: Config, node: Node) -> list[str]:
@@ -204,7 +216,7 @@ def evict_node(config: Config, update: EvictNode) -> Result:
         return no_number
     if node.voter and down_voters_needed(config, node):
         return vote_needed(node.name, down_voters_needed(config, node))
-    message = f"Node {node.name} is being evicted from cluster {config.name}."
+    message = NodeEvicting(node=node.name, cluster=config.name)
     return Accepted(
         config=with_node(config, replace(node, evicting=True, replacing=update.replace)),
         records=event_records("node.evicting", message, kind="node", subject=node.name, node=node.name),
@@ -222,10 +234,10 @@ def remove_node(config: Config, update: RemoveNode) -> Result:
         return node_is_up(node.name, "it cannot be evicted")
     if node.voter:
         return still_voter(node.name)
-    message = f"Node {node.name} was evicted from cluster {config.name}."
-    if node.replacing and check_number_left(config) is None:
+    is_replaced = node.replacing and check_number_left(config) is None
+    message = NodeEvicted(node=node.name, cluster=config.name, is_replaced=is_replaced)
+    if is_replaced:
         config = with_successor(config, node)
-        message += " Its name and settings are kept for a new machine."
     left = replace(
         config,
         nodes={known: other for known, other in config.nodes.items() if known != node.id},

@@ -24,7 +24,22 @@ from clussvc.model.facts.nodes.down import (
     ReleasedByFailedNode,
     ReleasedByStoppedNode,
 )
-from clussvc.model.facts.nodes.events import NodeIsUp, NodeWasStopped, NodeWentDown
+from clussvc.model.facts.nodes.events import (
+    FailedTooOften,
+    NodeAttributesChanged,
+    NodeDrained,
+    NodeIsStopping,
+    NodeIsUp,
+    NodePaused,
+    NodePausedForPatching,
+    NodeQuarantined,
+    NodeResumed,
+    NodeTrouble,
+    NodeWasStopped,
+    NodeWentDown,
+    QuarantineCleared,
+)
+from clussvc.model.facts.nodes.fencing import NodeNotFenced
 from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
@@ -231,13 +246,13 @@ def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Rec
     if len(losses) < config.quarantine_threshold:
         return replace(node, losses=losses), ()
     until_ms = at_ms + config.quarantine_duration_s * 1_000
-    message = f"Node {node.name} is quarantined for {config.quarantine_duration_s} s."
+    message = NodeQuarantined(node=node.name, duration_ms=config.quarantine_duration_s * 1_000)
     record = event_records(
         "node.quarantined",
         message,
         kind="node",
         subject=node.name,
-        because=f"it failed {len(losses)} times within {config.quarantine_period_s} s",
+        because=FailedTooOften(failures=len(losses), period_ms=config.quarantine_period_s * 1_000),
         event_id=1672,
         severity=Severity.ERROR,
         node=node.name,
@@ -256,7 +271,7 @@ def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
         config=with_node(config, replace(node, quarantined_until_ms=0, losses=())),
         records=event_records(
             "node.quarantine-cleared",
-            f"The quarantine of node {node.name} was cleared.",
+            QuarantineCleared(node=node.name),
             kind="node",
             subject=node.name,
             node=node.name,
@@ -331,7 +346,7 @@ def fencing_failed(config: Config, update: FencingFailed) -> Result:
         return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
     if node.fence_failure == update.because:
         return Accepted(config=config)
-    message = f"Node {node.name} could not be fenced: {update.because}."
+    message = NodeNotFenced(node=node.name, because=update.because)
     return Accepted(
         config=with_node(config, replace(node, fence_failure=update.because)),
         records=event_records(
@@ -358,7 +373,7 @@ def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
         config=config,
         records=event_records(
             "node.trouble",
-            f"{update.because}.",
+            NodeTrouble(because=update.because),
             kind="node",
             subject=node.name,
             because=update.because,
@@ -461,7 +476,7 @@ def stop_node(config: Config, update: StopNode) -> Result:
         return Accepted(config=config)
     leaving = [_leaving(group, node) for group in config.groups_owned_by(node.id) if group.move is None]
     stopping = with_groups(with_node(config, replace(node, stopping=True)), leaving)
-    message = f"Node {node.name} is stopping; its groups move if another node stays up."
+    message = NodeIsStopping(node=node.name)
     return Accepted(
         config=stopping, records=event_records("node.stopping", message, kind="node", subject=node.name, node=node.name)
     )
@@ -481,8 +496,7 @@ def pause_node(config: Config, update: PauseNode) -> Result:
     if node.paused:
         paused = replace(node, drained=drained, paused_by_patch=False)
         return Accepted(config=config if paused == node else with_node(config, paused))
-    effect = " for a drain" if update.drained else ": it keeps its groups and accepts no new ones"
-    message = f"Node {node.name} is paused{effect}."
+    message = NodeDrained(node=node.name) if update.drained else NodePaused(node=node.name)
     return Accepted(
         config=with_node(config, replace(node, paused=True, drained=drained)),
         records=event_records("node.paused", message, kind="node", subject=node.name, node=node.name),
@@ -500,7 +514,7 @@ def withhold_groups(config: Config, update: WithholdGroups) -> Result:
     changed = replace(
         node, paused=True, withheld=update.groups, paused_by_patch=node.paused_by_patch or not node.paused
     )
-    message = f"Node {node.name} is paused for patching."
+    message = NodePausedForPatching(node=node.name)
     records = event_records("node.paused", message, kind="node", subject=node.name, node=node.name)
     return Accepted(config=with_groups(with_node(config, changed), returning), records=() if node.paused else records)
 
@@ -512,7 +526,7 @@ def resume_node(config: Config, update: ResumeNode) -> Result:
         return node
     if not node.paused:
         return node_not_paused(node.name)
-    message = f"Node {node.name} was resumed and accepts groups again."
+    message = NodeResumed(node=node.name)
     resumed = replace(node, paused=False, drained=_still_away(config, node), withheld=(), paused_by_patch=False)
     return Accepted(
         config=mark_for_failback(with_node(config, resumed), resumed),
@@ -578,6 +592,6 @@ def set_node_attributes(config: Config, update: SetNodeAttributes) -> Result:
             total_length_max=TOTAL_LENGTH_MAX,
         )
     changed = replace(node, transient_attributes=after) if update.transient else replace(node, attributes=after)
-    message = f"The {lifetime} attributes of node {node.name} were changed: {', '.join(sorted(update.values))}."
+    message = NodeAttributesChanged(node=node.name, names=tuple(sorted(update.values)), transient=update.transient)
     records = event_records("node.attributes", message, kind="node", subject=node.name, node=node.name)
     return Accepted(config=with_node(config, changed), records=() if update.by_agent else records)

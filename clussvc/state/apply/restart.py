@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import GroupRestartRequested, ResourceRestartRequested
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -38,7 +39,11 @@ def restart_resources(config: Config, update: RestartResources) -> Result:
     if bad is not None:
         return bad
     node = config.node_name(group.owned)
-    message = f"{kind.capitalize()} {name} is restarting on {node}."
+    message = (
+        GroupRestartRequested(group=name, node=node)
+        if named is None
+        else ResourceRestartRequested(resource=name, node=node)
+    )
     return Accepted(
         config=with_resources(config, map(_marked, wanted)),
         records=event_records(f"{kind}.restarting", message, kind=kind, subject=name, node=node),

@@ -10,6 +10,24 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Text
+from clussvc.model.facts.nodes.timing import (
+    ClusterIsLarge,
+    FailoverAwaitsFence,
+    LeaseAtMinimum,
+    LeaseCapped,
+    ManyProcesses,
+    NodeNeedsLease,
+    NoRecentDelays,
+    NotMeasuredYet,
+    QuorumUsesDevice,
+    SlowQuorumDisk,
+    SlowSync,
+    SlowTrialDecision,
+    SlowWitness,
+    TooFewNodes,
+    TypeStopsSlowly,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
@@ -46,7 +64,7 @@ class LeaseNeed:
     """A lease duration and the reason for it."""
 
     lease_ms: int
-    because: str
+    because: Text
 
 
 def step_at_least(lease_ms: int) -> int:
@@ -61,25 +79,25 @@ def lease_for_delay(delay_ms: int) -> int:
 
 def need_for_slow_disk(sync_ms: int) -> LeaseNeed:
     """Return the need of a node with a slow disk. No lease waits for a sync, but a release may touch files."""
-    return LeaseNeed(lease_ms=AUTO_START_MS, because=f"took {sync_ms} ms to sync its disk")
+    return LeaseNeed(lease_ms=AUTO_START_MS, because=SlowSync(sync_ms=sync_ms))
 
 
 def need_for_processes(count: int) -> LeaseNeed:
     """Return the need of a node whose resources have this many processes. A release examines each of them."""
     lease_ms = AUTO_START_MS if count > SMALL_PROCESSES_MAX else STEPS_MS[0]
-    return LeaseNeed(lease_ms=lease_ms, because=f"has more than {SMALL_PROCESSES_MAX} processes to release")
+    return LeaseNeed(lease_ms=lease_ms, because=ManyProcesses(limit=SMALL_PROCESSES_MAX))
 
 
 def need_for_witness(response_ms: int) -> LeaseNeed:
     """Return the lease within which a node notices a tie and has the witness decide it."""
     lease_ms = _lease_for_tie(WITNESS_REQUESTS * response_ms)
-    return LeaseNeed(lease_ms=lease_ms, because=f"waited {response_ms} ms for the witness")
+    return LeaseNeed(lease_ms=lease_ms, because=SlowWitness(response_ms=response_ms))
 
 
 def need_for_trial_decision(decision_ms: int) -> LeaseNeed:
     """Return the need for a witness daemon that is slow to sync. Like a slow disk, it rules out only short leases."""
     lease_ms = min(_lease_for_tie(TRIAL_MARGIN * decision_ms), AUTO_START_MS)
-    return LeaseNeed(lease_ms=lease_ms, because=f"waited {decision_ms} ms for a trial decision of the witness")
+    return LeaseNeed(lease_ms=lease_ms, because=SlowTrialDecision(decision_ms=decision_ms))
 
 
 def _lease_for_tie(decision_ms: int) -> int:
@@ -89,7 +107,7 @@ def _lease_for_tie(decision_ms: int) -> int:
 
 def need_for_quorum_disk(renewal_ms: int) -> LeaseNeed:
     """Return the lease that leaves the margin for renewing the disk lease."""
-    return LeaseNeed(lease_ms=lease_for_delay(renewal_ms), because=f"waited {renewal_ms} ms for the quorum disk")
+    return LeaseNeed(lease_ms=lease_for_delay(renewal_ms), because=SlowQuorumDisk(renewal_ms=renewal_ms))
 
 
 def limited(config: Config, need: LeaseNeed) -> LeaseNeed:
@@ -99,7 +117,7 @@ def limited(config: Config, need: LeaseNeed) -> LeaseNeed:
     floor = lease_floor(config)
     if floor.lease_ms > config.maximum_lease_ms:
         return floor
-    because = f"MaximumLease is {config.maximum_lease_ms}, although {need.because}"
+    because = LeaseCapped(maximum_ms=config.maximum_lease_ms, need=need.because)
     return LeaseNeed(lease_ms=config.maximum_lease_ms, because=because)
 
 
@@ -108,8 +126,8 @@ def lease_floor(config: Config) -> LeaseNeed:
     reason = _reason_for_caution(config)
     lease_ms = AUTO_START_MS if reason else STEPS_MS[0]
     if config.minimum_lease_ms > lease_ms:
-        return LeaseNeed(lease_ms=config.minimum_lease_ms, because=f"MinimumLease is {config.minimum_lease_ms}")
-    return LeaseNeed(lease_ms=lease_ms, because=reason or f"no recent delay was longer than {HARMLESS_MS} ms")
+        return LeaseNeed(lease_ms=config.minimum_lease_ms, because=LeaseAtMinimum(minimum_ms=config.minimum_lease_ms))
+    return LeaseNeed(lease_ms=lease_ms, because=reason or NoRecentDelays(harmless_ms=HARMLESS_MS))
 
 
 def allows_short_leases(config: Config) -> bool:
@@ -134,20 +152,20 @@ def _reason_for_caution(config: Config) -> str:
     # Only the daemon's decisions are timed regularly. A share or an object store may read much faster than it writes.
     has_daemon = is_daemon_url(config.witness.path)
     if config.quorum.on_disk or (config.witness.configured and not has_daemon):
-        return "the quorum depends on the response time of a disk or a witness"
+        return QuorumUsesDevice()
     if config.fencing_required:
-        return "every failover waits for a fence device"
+        return FailoverAwaitsFence()
     if len(config.nodes) < (2 if has_daemon else 3):
-        return "the cluster has fewer than three nodes"
+        return TooFewNodes()
     if len(config.nodes) > SMALL_NODES_MAX or len(config.resources) > SMALL_RESOURCES_MAX:
-        return f"the cluster has more than {SMALL_NODES_MAX} nodes or {SMALL_RESOURCES_MAX} resources"
+        return ClusterIsLarge(nodes=SMALL_NODES_MAX, resources=SMALL_RESOURCES_MAX)
     slow = (
         member.type
         for member in config.resources.values()
         if not has_capability(config, member, Capability.QUICK_RELEASE)
     )
     heavy = min(slow, default="")
-    return f"resources of the type {heavy} need the full release budget" if heavy else ""
+    return TypeStopsSlowly(type=heavy) if heavy else ""
 
 
 def wanted_lease(config: Config, reporter: NodeId | None = None) -> LeaseNeed:
@@ -159,6 +177,6 @@ def wanted_lease(config: Config, reporter: NodeId | None = None) -> LeaseNeed:
     for node in config.nodes.values():
         lease_ms = node.needed_lease_ms or AUTO_START_MS
         if (node.up or node.id == reporter) and lease_ms > wanted.lease_ms:
-            because = node.needed_lease_because or "has not completed its first quiet period"
-            wanted = LeaseNeed(lease_ms=lease_ms, because=f"{node.name} {because}")
+            because = node.needed_lease_because or NotMeasuredYet()
+            wanted = LeaseNeed(lease_ms=lease_ms, because=NodeNeedsLease(node=node.name, need=because))
     return limited(config, wanted)

@@ -36,7 +36,7 @@ class ReportQuorumAccess:
 
     node: NodeId
     trouble: Text
-    paths: str = ""
+    paths: Text = ""
     """What is wrong with its paths to a multipath quorum disk."""
 
 

@@ -200,7 +200,7 @@ def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Scre
         lines += [
             ("Voting nodes", ", ".join(data["voters"])),
             ("Votes needed", data["votes_needed"]),
-            ("Votes held", f"{data['votes_held']} (as seen by the answering node)"),
+            ("Votes held", f"{data['votes_held']} (as seen by the node that you asked)"),
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)

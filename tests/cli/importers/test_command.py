@@ -85,7 +85,7 @@ def test_imported_power_feeds_fence_only_once_both_are_enabled(cluster, access):
     cluster("fence a-NODE2-1 /prop Enabled=1")
     assert "same Order is disabled: a-NODE2-1" in cluster("fence").stderr
     assert "NODE2 cannot be fenced" in cluster("node").stderr
-    assert "b-NODE2-1: it is disabled" in cluster("node fence NODE2 --force").stderr
+    assert "b-NODE2-1 is disabled" in cluster("node fence NODE2 --force").stderr
     assert access.config().nodes[2].up
     assert ["warning"] == [each.level for each in fencing_findings(access.config(), {}) if "disabled" in each.code]
     cluster("/prop FencingRequired=1")

@@ -11,13 +11,14 @@ from clussvc.admin.views import dto
 from clussvc.diagnostics.rules.two_nodes import tie_cause, tie_warnings
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.fencing import TieUnbroken
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
-from clussvc.model.view import TIE_REMEDY, LiveView, PeerView
+from clussvc.model.view import LiveView, PeerView
 from clussvc.model.voting.witness import Witness
 from clussvc.state.apply.entry import apply
 from clussvc.state.updates import NodeUp, OpenWitness, Proposal, SetClusterProperties, SetQuorum, Update
@@ -152,7 +153,7 @@ def test_the_state_of_fencing(config: Config, state: str) -> None:
 
 
 def test_the_cause_of_a_tie_leaves_out_the_remedy() -> None:
-    view = replace(ALONE, tie=f"NODE2 could not be fenced: D2 failed. {TIE_REMEDY} run a command")
+    view = replace(ALONE, tie=TieUnbroken(peer="NODE2", cause="NODE2 could not be fenced: D2 failed"))
 
     assert "NODE2 could not be fenced: D2 failed" == tie_cause(view)
 

@@ -12,7 +12,8 @@ from typing import Final
 from clussvc.consensus.devices.stores.credentials import DaemonCredential, parse_credential
 from clussvc.consensus.devices.stores.transport import HttpRequest, HttpResponse, Transport
 from clussvc.model.errors import ClusterError
-from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, StoreKind, StoreLocation
+from clussvc.model.facts.nodes.devices import CredentialRejected
+from clussvc.model.voting.witness_url import StoreKind, StoreLocation
 
 IDENTITY: Final = "cluster"
 """The object that marks a prefix as a witness. It is the oldest and sorts first, so an expiry rule or a bulk deletion
@@ -110,7 +111,8 @@ class ObjectStore:
         elif action == "write" and (code in _UNSUPPORTED or status == 501):
             problem = f"rejects conditional writes ({detail}); choose another store"
         elif status in (401, 403) or code in ("ExpiredToken", "InvalidToken"):
-            problem = f"{CREDENTIAL_REJECTED} ({detail}); it is wrong, has expired or lacks the right to {action}"
+            rejected = CredentialRejected(server=self.location.authority, response=detail, action=action)
+            return StoreError(rejected, status)
         elif status in (429, 503):
             problem = f"is throttling requests or is overloaded ({detail})"
         elif status == 410:

@@ -205,3 +205,23 @@ def on_nodes(instances: int, excepted: tuple[str, ...]) -> str:
         return ""
     nodes = " on 1 node" if instances == 1 else f" on {instances} nodes"
     return f"{nodes}, except for {', '.join(excepted)}" if excepted else nodes
+
+
+class GroupRestartRequested(Fact, code="group.restarting.requested"):
+    """An administrator has requested a restart of a group."""
+
+    group: str
+    node: str
+
+    def wording(self) -> str:
+        return f"Group {self.group} is restarting on {self.node}."
+
+
+class ResourceRestartRequested(Fact, code="resource.restarting.requested"):
+    """An administrator has requested a restart of a resource."""
+
+    resource: str
+    node: str
+
+    def wording(self) -> str:
+        return f"Resource {self.resource} is restarting on {self.node}."

@@ -119,3 +119,68 @@ class ClusterOutageEnded(EndedOutage, code="cluster.outage"):
         return (
             f"Cluster {self.cluster} was down {self.period()}: no node had quorum and could run groups.{self.doubt()}"
         )
+
+
+class InterruptedRepeatedly(Fact, code="interrupted-repeatedly"):
+    """The node has stalled or lost its lease several times."""
+
+    times: int
+    stalled: bool
+    lost_lease: bool
+    at_least: bool
+    """Earlier interruptions are no longer recorded."""
+
+    def wording(self) -> str:
+        what = (
+            "stalled or lost its lease"
+            if self.stalled and self.lost_lease
+            else "stalled"
+            if self.stalled
+            else "lost its lease"
+        )
+        return f"it has {what} {'at least ' if self.at_least else ''}{self.times} times"
+
+
+class NodeUnstable(Fact, code="node.unstable"):
+    """A node keeps stalling or losing its lease, so groups prefer other nodes."""
+
+    node: str
+    because: Text
+
+    def wording(self) -> str:
+        return (
+            f"Node {self.node} is unstable: {self.because}. Groups now prefer other nodes, and do not fail back to it."
+        )
+
+
+class NodeStable(Fact, code="node.stable"):
+    """Groups no longer avoid a node that was unstable."""
+
+    node: str
+    because: Text
+
+    def wording(self) -> str:
+        return f"Node {self.node} counts as stable: {self.because}."
+
+
+class SeriesBroken(Fact, code="interruption-not-repeated"):
+    """The node's last interruption was shared with other nodes, or is unrelated to the earlier ones."""
+
+    def wording(self) -> str:
+        return "its last interruption does not continue a series of its own"
+
+
+class InterruptionsCleared(Fact, code="interruptions-cleared"):
+    """An administrator has cleared the failures of the node."""
+
+    def wording(self) -> str:
+        return "its failures were cleared"
+
+
+class InterruptionsExpired(Fact, code="interruptions-expired"):
+    """The node has not been interrupted for a long time."""
+
+    quiet_ms: int
+
+    def wording(self) -> str:
+        return f"it has neither stalled nor lost its lease for {self.quiet_ms // 3_600_000} h"

@@ -16,6 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.nodes.timing import DelayThreatensGroup, FrequentDelays
 from clussvc.model.ids import NodeId
 from clussvc.quorum.membership.adaptive.delays import Delay, RecentDelays
 from clussvc.state.nodes.lease_policy import HARMLESS_MS, OUTAGE_MS, STEPS_MS, LeaseNeed, lease_for_delay
@@ -68,7 +69,7 @@ class DelayMeter:
         recent = self._pauses if delay.is_pause or self._pauses.covers(delay) else self._jitter
         usual_ms = recent.add(delay)
         if usual_ms:
-            because = f"saw {recent.frequent} delays of at least {usual_ms} ms in a minute, and last {delay.because}"
+            because = FrequentDelays(times=recent.frequent, least_ms=usual_ms, last=delay.because)
             self.require(LeaseNeed(lease_ms=lease_for_delay(usual_ms), because=because), delay.ended_ms)
 
     def slow_round_trip(self, peer: NodeId, trip: Delay) -> None:
@@ -85,12 +86,12 @@ class DelayMeter:
         """Record a harmless round trip, which shows that an earlier slow one was not the network's latency."""
         self._slow_trips.pop(peer, None)
 
-    def threatened(self, group: str, delay: Delay, *, weakness: str = "cannot be suspended") -> None:
+    def threatened(self, group: str, delay: Delay, *, awaits_upgrade: bool = False) -> None:
         """Record a delay of a node with a group that a lost lease terminates."""
         if not self.is_relevant(delay):
             return
         recurs_ms = self._note_recurrence(delay.ended_ms) if delay.is_pause else 0
-        because = f"{delay.because}, and group {group} {weakness}"
+        because = DelayThreatensGroup(delay=delay.because, group=group, awaits_upgrade=awaits_upgrade)
         evidence = _Evidence(because=because, at_ms=delay.ended_ms, recurs_ms=recurs_ms)
         self._keep(lease_for_delay(delay.length_ms), evidence)
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.timing import NodeStalled, PauseIsTolerated, PauseNeedsDelay, PauseNeedsProfile
 from clussvc.model.properties.constants import LEASE_MS_RANGE
 from clussvc.model.settings import CLOUD, LAN, VM, WAN, Timing, base_timing, timing_for_lease
 
@@ -70,27 +72,22 @@ def lease_for_pause(pause_ms: int) -> int | None:
 
 def describe_stall(name: str, stall: Stall) -> str:
     """Return the message for a stall, with the settings that help against it."""
-    stall_ms, timing, unreported = stall.stall_ms, stall.timing, stall.unreported
-    others = f", after {unreported} more since its previous report" if unreported else ""
-    text = f"{name} stalled for {stall_ms} ms{others}: its machine was paused or overloaded."
     # A stall is measured from the tick that it delayed, so it may have begun one interval earlier.
-    pause_ms = stall_ms + timing.heartbeat_interval_ms
+    advice = _advice_for_pause(stall.stall_ms + stall.timing.heartbeat_interval_ms, stall.timing)
+    return NodeStalled(node=name, stall_ms=stall.stall_ms, unreported=stall.unreported, advice=advice)
+
+
+def _advice_for_pause(pause_ms: int, timing: Timing) -> Fact:
     if pause_ms <= tolerated_pause_ms(timing):
-        return f"{text} The lease of {timing.lease_ms} ms tolerates pauses of up to {tolerated_pause_ms(timing)} ms."
+        return PauseIsTolerated(lease_ms=timing.lease_ms, tolerated_ms=tolerated_pause_ms(timing))
     if timing.adaptive:
-        return f"{text} {describe_wait_for_pause(pause_ms)}"
-    settings = [
-        f"TimingProfile={each.profile}" for each in (LAN, VM, WAN, CLOUD) if tolerated_pause_ms(each) >= pause_ms
-    ][:1]
+        return describe_wait_for_pause(pause_ms)
+    profiles = [named.profile for named in (LAN, VM, WAN, CLOUD) if tolerated_pause_ms(named) >= pause_ms][:1]
     if lease_ms := lease_for_pause(pause_ms):
-        settings.append(f"TimingProfile={lease_ms}ms")
-    choices = " or ".join(settings)
-    text += f" {choices} would tolerate that." if settings else " No timing profile tolerates that."
-    return f"{text} {describe_wait_for_pause(pause_ms)}"
+        profiles.append(f"{lease_ms}ms")
+    return PauseNeedsProfile(profiles=tuple(profiles), alternative=describe_wait_for_pause(pause_ms))
 
 
-def describe_wait_for_pause(pause_ms: int) -> str:
+def describe_wait_for_pause(pause_ms: int) -> Fact:
     """Return how a group can stay on a node that pauses for this long, without a longer lease."""
-    delay_s = pause_ms // 1_000 + 2
-    fixed = f"A group with FailoverDelay={delay_s} (seconds) waits out such a pause."
-    return f"{fixed} With FailoverDelay=measured it waits about as long as its start takes, up to 8.5 s."
+    return PauseNeedsDelay(delay_ms=(pause_ms // 1_000 + 2) * 1_000)

@@ -1,20 +1,20 @@
-"""Sentences on failing links, for the status and the event history."""
+"""Groups failing links by their probable cause, for the status and the event history."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
-from typing import Final, assert_never
+from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import all_of
+from clussvc.model.facts.nodes.links import LinkCut, few_names
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
-from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import Channel, LinkFault
 
 CLAUSES_MAX: Final = 4
-NAMES_MAX: Final = 5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,51 +58,33 @@ class Cut:
         """The node that several links have in common, or both ends of a single link."""
         return (self.node,) if self.peers[1:] else tuple(sorted(self.ends))
 
-    def cause(self, labels: Labels) -> str:
-        """Name the nodes, the direction and the channel, without a full stop."""
-        path, ports = self._path(labels), self._ports(labels)
-        both = " in both directions" * (self.inbound and self.outbound)
-        match self.traffic:
-            case Traffic.ALL:
-                return f"traffic {path} is lost{both} ({ports})"
-            case Traffic.UDP:
-                return f"heartbeats {path} are lost{both} ({ports})"
-            case Traffic.TCP:
-                error = next((f": {fault.detail}" for fault in self.faults if fault.detail), "")
-                return f"connections {path} fail{both} ({ports}), although heartbeats arrive{error}"
-            case _:
-                assert_never(self.traffic)
+    def cause(self, labels: Labels) -> LinkCut:
+        """Return the nodes, the direction and the channel as a fact."""
+        receivers = (self.node,) * self.inbound + self.peers * self.outbound
+        return LinkCut(
+            node=labels[self.node].name,
+            peers=_names(labels, self.peers),
+            suspects=_names(labels, self.suspects),
+            udp=self.traffic is not Traffic.TCP,
+            tcp=self.traffic is not Traffic.UDP,
+            inbound=self.inbound,
+            outbound=self.outbound,
+            ports=tuple(sorted({labels[node].port for node in receivers})),
+            error=next((fault.detail for fault in self.faults if fault.detail), ""),
+        )
 
     def remedy(self, labels: Labels) -> str:
         """Return what to check, in whole sentences."""
-        path, where = self._path(labels), node_names(labels, self.suspects)
-        if self.traffic is Traffic.ALL:
-            direction = "" if self.inbound == self.outbound else "incoming " if self.inbound else "outgoing "
-            traffic = f"its {direction}traffic" if self.peers[1:] else f"traffic {path}"
-            return f"Check the firewall, routes and switch port of {where} for what drops {traffic}."
-        allow = f"Allow {self._ports(labels)} {path} in the firewalls."
-        if self.traffic is Traffic.UDP:
-            return f"{allow} If it is open, check for packet loss."
-        return f"{allow} If it is open, check packet loss, the MTU and the certificates of {where}."
+        return self.cause(labels).remedy()
 
-    def _path(self, labels: Labels) -> str:
-        node, peers = labels[self.node].name, node_names(labels, self.peers)
-        if self.inbound and self.outbound:
-            return f"between {node} and {'each of ' * bool(self.peers[1:])}{peers}"
-        return f"from {peers} to {node}" if self.inbound else f"from {node} to {peers}"
 
-    def _ports(self, labels: Labels) -> str:
-        receivers = (self.node,) * self.inbound + self.peers * self.outbound
-        ports = sorted({labels[node].port for node in receivers})
-        return f"{self.traffic.value} port {', '.join(map(str, ports))}"
+def _names(labels: Labels, nodes: Iterable[NodeId]) -> tuple[str, ...]:
+    return tuple(labels[node].name for node in sorted(nodes))
 
 
 def node_names(labels: Labels, nodes: Iterable[NodeId]) -> str:
     """Join the names of the nodes. A long list ends with a count."""
-    names = [labels[node].name for node in sorted(nodes)]
-    if names[NAMES_MAX:]:
-        names[NAMES_MAX - 1 :] = [f"{len(names) - NAMES_MAX + 1} more nodes"]
-    return joined(names)
+    return few_names(_names(labels, nodes))
 
 
 def find_cuts(labels: Labels, faults: Iterable[LinkFault]) -> list[Cut]:
@@ -132,15 +114,9 @@ def find_cuts(labels: Labels, faults: Iterable[LinkFault]) -> list[Cut]:
 
 def describe_cuts(labels: Labels, cuts: list[Cut]) -> str:
     """Join the causes of the first cuts, without a full stop."""
-    return "; ".join(cut.cause(labels) for cut in cuts[:CLAUSES_MAX]) + "; more links fail" * (len(cuts) > CLAUSES_MAX)
+    return all_of(*(cut.cause(labels) for cut in cuts[:CLAUSES_MAX]), omitted=len(cuts[CLAUSES_MAX:]))
 
 
 def describe_faults(config: Config, faults: Iterable[LinkFault]) -> str:
     """Name the nodes, directions and channels that fail, without a full stop."""
     return describe_cuts(config.nodes, find_cuts(config.nodes, faults))
-
-
-def describe_clone(name: str, mac: str) -> str:
-    """Describe a machine that claims to be a running node."""
-    machine = f"a second machine (MAC address {mac})" if mac else "a second machine"
-    return f"{machine} has the identity of {name}, and is kept out of the cluster"

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from typing import Final
 
+from clussvc.model.facts.nodes.links import LinkFailed, LinkRecovered
 from clussvc.model.ids import NodeId
-from clussvc.model.sentences.details import LINK_RECOVERED
 from clussvc.model.view import LinkFault
-from clussvc.quorum.membership.links.description import Labels, find_cuts, node_names
+from clussvc.quorum.membership.links.description import Labels, find_cuts
 from clussvc.quorum.membership.links.working_set import Durations
 
 RECORD_AFTER_MS: Final = 7_000
@@ -37,13 +37,13 @@ class LinkHistory:
         ended = self._working.lasting(RECOVERED_AFTER_MS, now_ms)
         if ended:
             ended = self._working.lasting(RECOVERED_AFTER_MS // 2, now_ms)  # One repair gets one event.
-        events = []
+        events: list[tuple[NodeId, str]] = []
         for cut in find_cuts(labels, (fault for fault in self._reported if fault.link in ended)):
-            name, peers = labels[cut.node].name, node_names(labels, cut.peers)
-            events.append((cut.node, f"{LINK_RECOVERED}: {name} communicates with {peers} again"))
+            cause = cut.cause(labels)
+            events.append((cut.node, LinkRecovered(node=cause.node, peers=cause.peers)))
         self._reported = [fault for fault in self._reported if fault.link not in ended and fault.link <= labels.keys()]
         for cut in find_cuts(labels, (fault for fault in faults if fault.link not in known)):
             if any(fault.duration_ms >= RECORD_AFTER_MS for fault in cut.faults):
                 self._reported += cut.faults
-                events.append((cut.node, f"A link has failed: {cut.cause(labels)}. {cut.remedy(labels).rstrip('.')}"))
+                events.append((cut.node, LinkFailed(cut=cut.cause(labels))))
         return events

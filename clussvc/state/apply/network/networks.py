@@ -12,6 +12,24 @@ from dataclasses import replace
 
 from clussvc.model.config import Config
 from clussvc.model.facts.changes.objects import NetworkPropertiesSet
+from clussvc.model.facts.nodes.networks import (
+    AllInterfacesConnected,
+    AllInterfacesFailed,
+    ContactLost,
+    ContactRestored,
+    HeartbeatsResumed,
+    HeartbeatsStopped,
+    InterfaceFailed,
+    InterfacesSeparated,
+    InterfaceUnreachable,
+    InterfaceUp,
+    InterfaceWorks,
+    NetworkDown,
+    NetworkPartitioned,
+    NetworkPrioritiesSet,
+    NetworkUp,
+    SomePeersUnreachable,
+)
 from clussvc.model.ids import NetworkId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
@@ -96,8 +114,7 @@ def set_network_priorities(config: Config, update: SetNetworkPriorities) -> Resu
     for priority, network in enumerate(networks, start=1):
         assert isinstance(network, Network)
         config = with_network(config, replace(network, priority=priority))
-    names = ", ".join(internal[each] for each in update.networks)
-    message = f"The order of the internal networks is now {names}."
+    message = NetworkPrioritiesSet(networks=tuple(internal[network] for network in update.networks))
     return Accepted(
         config=config, records=event_records("network.priorities", message, kind="cluster", subject=config.name)
     )
@@ -251,9 +268,9 @@ def has_reported_subnet(node: Node, network: Network) -> bool:
 # --- Events -----------------------------------------------------------------------------------------------------------
 
 _CHANGES = {
-    NetworkState.UP: ("network.up", 1128, Severity.INFORMATION, "is up"),
-    NetworkState.PARTITIONED: ("network.partitioned", 1129, Severity.ERROR, "is partitioned"),
-    NetworkState.DOWN: ("network.down", 1130, Severity.ERROR, "is down"),
+    NetworkState.UP: (NetworkUp, AllInterfacesConnected, 1128, Severity.INFORMATION),
+    NetworkState.PARTITIONED: (NetworkPartitioned, InterfacesSeparated, 1129, Severity.ERROR),
+    NetworkState.DOWN: (NetworkDown, AllInterfacesFailed, 1130, Severity.ERROR),
 }
 
 
@@ -296,15 +313,13 @@ def _contact_events(before: Config, after: Config, network: Network) -> list[Rec
             if peer is None or not peer.up:
                 continue
             lost = other in now.silent
-            verb = "lost contact with" if lost else "restored contact with"
+            change = ContactLost if lost else ContactRestored
             records += event_records(
-                "network.contact-lost" if lost else "network.contact-restored",
-                f"Node {node.name} {verb} node {peer.name} on network {network.name}.",
+                change.code,
+                change(node=node.name, peer=peer.name, network=network.name),
                 kind="network",
                 subject=network.name,
-                because="its heartbeats stopped arriving on that network"
-                if lost
-                else "its heartbeats arrive on that network again",
+                because=HeartbeatsStopped() if lost else HeartbeatsResumed(),
                 event_id=1123 if lost else 1122,
                 severity=Severity.WARNING if lost else Severity.INFORMATION,
                 node=node.name,
@@ -320,7 +335,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
         reason = failure_reason(config, network, node.id)
         return event_records(
             "interface.failed",
-            f"The interface of node {node.name} on network {network.name} failed: {reason}.",
+            InterfaceFailed(node=node.name, network=network.name, because=reason),
             kind="network",
             subject=subject,
             because=reason,
@@ -329,10 +344,10 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
             node=node.name,
         )
     if state is InterfaceState.UNREACHABLE:
-        reason = "it and at least one other interface cannot reach each other"
+        reason = SomePeersUnreachable()
         return event_records(
             "interface.unreachable",
-            f"The interface of node {node.name} on network {network.name} is unreachable: {reason}.",
+            InterfaceUnreachable(node=node.name, network=network.name, because=reason),
             kind="network",
             subject=subject,
             because=reason,
@@ -342,10 +357,10 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
         )
     return event_records(
         "interface.up",
-        f"The interface of node {node.name} on network {network.name} is up.",
+        InterfaceUp(node=node.name, network=network.name),
         kind="network",
         subject=subject,
-        because="it works and reaches all other working interfaces",
+        because=InterfaceWorks(),
         node=node.name,
     )
 
@@ -353,15 +368,11 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
 def _network_changed(network: Network, was: NetworkState, now: NetworkState) -> tuple[Record, ...]:
     if was in (now, NetworkState.UNAVAILABLE) or now is NetworkState.UNAVAILABLE:
         return ()
-    name, event_id, severity, description = _CHANGES[now]
-    reason = {
-        NetworkState.UP: "all working interfaces reach each other",
-        NetworkState.PARTITIONED: "some interfaces cannot reach each other",
-        NetworkState.DOWN: "all its interfaces have failed",
-    }[now]
+    change, cause, event_id, severity = _CHANGES[now]
+    reason = cause()
     return event_records(
-        name,
-        f"Network {network.name} {description}: {reason}.",
+        change.code,
+        change(network=network.name, because=reason),
         kind="network",
         subject=network.name,
         because=reason,

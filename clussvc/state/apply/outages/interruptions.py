@@ -6,6 +6,15 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.outages import (
+    InterruptedRepeatedly,
+    InterruptionsCleared,
+    InterruptionsExpired,
+    NodeStable,
+    NodeUnstable,
+    SeriesBroken,
+)
 from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import (
     INTERRUPTIONS_MAX,
@@ -13,7 +22,6 @@ from clussvc.model.outages.interruptions import (
     Interruption,
     InterruptionKind,
     avoided_series,
-    describe_series,
 )
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
@@ -92,11 +100,17 @@ def _change_events(before: Node, node: Node) -> tuple[Record, ...]:
     if bool(series) == bool(avoided_series(before.interruptions)):
         return ()
     if not series:
-        return _stable_event(node, "its last interruption does not continue a series of its own")
-    because = f"it {describe_series(series)}"
+        return _stable_event(node, SeriesBroken())
+    is_all_pauses = all(interruption.is_pause for interruption in series)
+    because = InterruptedRepeatedly(
+        times=len(series),
+        stalled=is_all_pauses or any(interruption.kind is InterruptionKind.TOLERATED_PAUSE for interruption in series),
+        lost_lease=not is_all_pauses,
+        at_least=len(series) == INTERRUPTIONS_MAX,
+    )
     return event_records(
         "node.unstable",
-        f"Node {node.name} is unstable: {because}. Groups now prefer other nodes, and do not fail back to it.",
+        NodeUnstable(node=node.name, because=because),
         kind="node",
         subject=node.name,
         because=because,
@@ -106,7 +120,7 @@ def _change_events(before: Node, node: Node) -> tuple[Record, ...]:
 
 
 def _stable_event(node: Node, because: str) -> tuple[Record, ...]:
-    message = f"Node {node.name} counts as stable: {because}."
+    message = NodeStable(node=node.name, because=because)
     return event_records("node.stable", message, kind="node", subject=node.name, because=because, node=node.name)
 
 
@@ -117,10 +131,10 @@ def clear_interruptions(config: Config, update: ClearInterruptions) -> Result:
         return node
     series = avoided_series(node.interruptions)
     if not update.expired_ms:
-        because = "its failures were cleared"
+        because: Fact = InterruptionsCleared()
         cleared = with_node(_without_shared(config), replace(node, interruptions=()))
     elif series and series[-1].ended_ms == update.expired_ms:
-        because = f"it has neither stalled nor lost its lease for {SERIES_GAP_MS // 3_600_000} h"
+        because = InterruptionsExpired(quiet_ms=SERIES_GAP_MS)
         later = node.interruptions[node.interruptions.index(series[-1]) + 1 :]
         cleared = with_node(config, replace(node, interruptions=later))
     else:

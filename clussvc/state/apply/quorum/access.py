@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.quorum import CheckedByNode, DeviceUnusable, DeviceUsable
 from clussvc.model.reports import Report, Severity
 from clussvc.state.result import Accepted, Result, event_records, find_node, with_node
 from clussvc.state.updates import ReportQuorumAccess
@@ -16,19 +18,18 @@ def report_quorum_access(config: Config, update: ReportQuorumAccess) -> Result:
     if isinstance(node, Report):
         return node
     changed = with_node(config, replace(node, quorum_trouble=update.trouble, quorum_paths=update.paths))
-    device = config.quorum_device_description
-    if not device or bool(update.trouble) == bool(node.quorum_trouble):
+    if not config.quorum_device_description or bool(update.trouble) == bool(node.quorum_trouble):
         return Accepted(config=changed)
     if update.trouble:
-        name, message = "node.quorum-unusable", f"{node.name} cannot use {device}: {update.trouble}."
+        message: Fact = DeviceUnusable(node=node.name, on_disk=config.quorum.on_disk, problem=update.trouble)
     else:
-        name, message = "node.quorum-usable", f"{node.name} can use {device} again."
+        message = DeviceUsable(node=node.name, on_disk=config.quorum.on_disk)
     records = event_records(
-        name,
+        message.code,
         message,
         kind="node",
         subject=node.name,
-        because="the node checked it",
+        because=CheckedByNode(),
         event_id=0 if config.quorum.on_disk else 1562 if update.trouble else 1561,
         severity=Severity.WARNING if update.trouble else Severity.INFORMATION,
         node=node.name,

@@ -10,6 +10,14 @@ import re
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.quorum import (
+    LogRenewed,
+    QuorumSettingsChanged,
+    QuorumSwitched,
+    RenewalRequested,
+    SwitchedFrom,
+)
 from clussvc.model.messages import Listed, Message, Suggestion
 from clussvc.model.quorum import (
     DEVICE_LENGTH_MAX,
@@ -87,17 +95,16 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
         return bad
     if quorum == before:
         return Accepted(config=config)
-    messages = []
-    if kind is not before.kind:
-        messages.append(f"The quorum of cluster {config.name} is now a {kind.value}.")
-    if quorum.max_log_kb != before.max_log_kb:
-        messages.append(f"The maximum size of the log on the quorum disk is now {quorum.max_log_kb} KB.")
-    if hold_ms != before.hold_ms:
-        now_ms = disk_timing(base_timing(config.timing.profile), hold_ms).hold_ms
-        messages.append(f"The disk lease of the quorum disk is now {now_ms} ms.")
+    new_hold_ms = disk_timing(base_timing(config.timing.profile), hold_ms).hold_ms if hold_ms != before.hold_ms else 0
+    message = QuorumSettingsChanged(
+        cluster=config.name,
+        kind=kind.value if kind is not before.kind else "",
+        max_log_kb=quorum.max_log_kb if quorum.max_log_kb != before.max_log_kb else 0,
+        hold_ms=new_hold_ms,
+    )
     return Accepted(
         config=with_timing(replace(config, quorum=quorum), quorum.timing_of(config.timing.profile)),
-        records=event_records("cluster.quorum", " ".join(messages), kind="cluster", subject=config.name),
+        records=event_records("cluster.quorum", message, kind="cluster", subject=config.name),
     )
 
 
@@ -219,11 +226,11 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
     if settling:
         nodes = {node.id: replace(node, unsettled=node.up) for node in config.nodes.values()}
         changed = replace(changed, nodes=nodes)
-    where = f" ({wanted.device})" if wanted.on_disk else ""
-    message = f"The quorum of cluster {config.name} is now a {wanted.kind.value}{where}."
-    because = f"an administrator changed it from a {before.kind.value}"
+    device = wanted.device if wanted.on_disk else ""
+    message: Fact = QuorumSwitched(cluster=config.name, kind=wanted.kind.value, device=device)
+    because: Fact = SwitchedFrom(kind=before.kind.value)
     if anew:
-        message, because = f"Cluster {config.name} has started a new Raft log.", "an administrator renewed the log"
+        message, because = LogRenewed(cluster=config.name), RenewalRequested()
     return Accepted(
         config=changed,
         records=event_records("cluster.quorum", message, kind="cluster", subject=config.name, because=because),

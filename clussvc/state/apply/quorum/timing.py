@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import bounded
+from clussvc.model.facts.nodes.timing import LeaseLengthened, LeaseShortened, MeasuredByNode, QuietPeriodPassed
 from clussvc.model.reports import Report, Severity, bad_argument
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 from clussvc.state.apply.quorum.change import with_timing
@@ -62,22 +64,27 @@ def report_lease_need(config: Config, update: ReportLeaseNeed) -> Result:
         return bad_argument("A node cannot need a lease of {lease_ms} ms.", lease_ms=update.lease_ms)
     if not config.timing.adaptive:
         return Accepted(config=config)
-    node = replace(node, needed_lease_ms=update.lease_ms, needed_lease_because=update.because[:REASON_LENGTH_MAX])
+    node = replace(
+        node, needed_lease_ms=update.lease_ms, needed_lease_because=bounded(update.because, REASON_LENGTH_MAX)
+    )
     config = with_node(config, node)
     wanted, current_ms = wanted_lease(config, node.id), base_timing(config.timing.profile).lease_ms
     longer = wanted.lease_ms > current_ms
     if not longer and not (wanted.lease_ms < current_ms and update.shorten_at_version == config.voters_version):
         return Accepted(config=config)
     changed = _with_lease(config, wanted)
-    because = wanted.because if longer else f"the quiet period has passed, and {wanted.because}"
-    message = (
-        f"The lease of cluster {config.name} was {'lengthened' if longer else 'shortened'} from"
-        f" {config.timing.lease_ms} ms to {changed.timing.lease_ms} ms, because {because}. A node is now declared"
-        f" down after {changed.timing.down_after_ms()} ms."
+    because = wanted.because if longer else QuietPeriodPassed(need=wanted.because)
+    change = LeaseLengthened if longer else LeaseShortened
+    message = change(
+        cluster=config.name,
+        from_ms=config.timing.lease_ms,
+        to_ms=changed.timing.lease_ms,
+        down_after_ms=changed.timing.down_after_ms(),
+        because=because,
     )
-    name = "timing.lengthened" if longer else "timing.shortened"
     return Accepted(
-        config=changed, records=event_records(name, message, kind="cluster", subject=config.name, because=because)
+        config=changed,
+        records=event_records(message.code, message, kind="cluster", subject=config.name, because=because),
     )
 
 
@@ -88,10 +95,10 @@ def report_stall(config: Config, update: ReportStall) -> Result:
         return node
     records = event_records(
         "node.stalled",
-        update.message[:REASON_LENGTH_MAX],
+        bounded(update.message, REASON_LENGTH_MAX),
         kind="node",
         subject=node.name,
-        because="the node measured it",
+        because=MeasuredByNode(),
         severity=Severity.WARNING,
         node=node.name,
     )

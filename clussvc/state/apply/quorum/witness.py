@@ -11,6 +11,17 @@ import re
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.quorum import (
+    DroppedByFencing,
+    DroppedByWitness,
+    TieBreakerClosed,
+    TieBreakerOpened,
+    VoteChanged,
+    WitnessCredentialReplaced,
+    WitnessRemoved,
+    WitnessSet,
+)
 from clussvc.model.messages import Message
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Report, Severity, bad_argument, last_node, stale, voters_changed, witness_refused
@@ -44,11 +55,9 @@ def set_witness(config: Config, update: SetWitness) -> Result:
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
     witness = Witness(path=update.path, token=update.token) if update.path else Witness()
-    message = (
-        f"The witness of cluster {config.name} is now {'' if is_store else 'the file share '}{update.path}."
-        if update.path
-        else f"Cluster {config.name} no longer has a witness."
-    )
+    message: Fact = WitnessRemoved(cluster=config.name)
+    if update.path:
+        message = WitnessSet(cluster=config.name, path=update.path, is_share=not is_store)
     return Accepted(
         config=replace(
             config,
@@ -67,15 +76,11 @@ def set_witness_credential(config: Config, update: SetWitnessCredential) -> Resu
         return stale("the witness has been replaced")
     if not 0 < len(update.credential) <= CREDENTIAL_LENGTH_MAX:
         return bad_argument("The credential of a witness has 1 to {limit} characters.", limit=CREDENTIAL_LENGTH_MAX)
-    message = f"The credential for the witness {config.witness.path} was replaced."
+    message = WitnessCredentialReplaced(path=config.witness.path)
     return Accepted(
         config=replace(config, witness_credential=update.credential),
         records=event_records("cluster.witness", message, kind="cluster", subject=config.name),
     )
-
-
-def _arbiter(config: Config) -> str:
-    return "fencing" if config.fencing_breaks_ties else "the witness"
 
 
 def closed_for_new_process(config: Config) -> Config:
@@ -100,7 +105,7 @@ def open_witness(config: Config, update: OpenWitness) -> Result:
         )
     if config.witness_open:
         return Accepted(config=config)
-    message = f"With {len(config.voters)} votes, {_arbiter(config)} may now break a tie."
+    message = TieBreakerOpened(votes=len(config.voters), by_fencing=config.fencing_breaks_ties)
     return Accepted(
         config=replace(config, witness=replace(config.witness, opened=config.voters_version), witness_timing_changes=0),
         records=event_records("cluster.witness-open", message, kind="cluster", subject=config.name),
@@ -113,7 +118,7 @@ def close_witness(config: Config, update: CloseWitness) -> Result:
         return voters_changed()
     if not config.witness_open:
         return stale("the witness is closed")
-    message = f"{_arbiter(config).capitalize()} cannot break a tie for now, because the voters are about to change."
+    message = TieBreakerClosed(by_fencing=config.fencing_breaks_ties)
     return Accepted(
         config=replace(config, voters_version=config.voters_version + 1),
         records=event_records("cluster.witness-closed", message, kind="cluster", subject=config.name),
@@ -134,10 +139,8 @@ def drop_vote(config: Config, update: DropVote) -> Result:
     if len(config.voters) == 1:
         return last_node(node.name)
     changed = replace(with_node(config, replace(node, voter=False)), voters_version=config.voters_version + 1)
-    message = f"Node {node.name} no longer has a vote; the number of votes is {len(changed.voters)}."
-    because = "half of the voters were unreachable, and the witness decided for the other half"
-    if config.fencing_breaks_ties:
-        because = "it was fenced or has stopped, and the other node continues alone"
+    message = VoteChanged(node=node.name, has_vote=False, votes=len(changed.voters))
+    because = DroppedByFencing() if config.fencing_breaks_ties else DroppedByWitness()
     return Accepted(
         config=changed,
         records=event_records(

@@ -22,6 +22,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.facts.nodes.combining import all_of
+from clussvc.model.facts.nodes.devices import NoSparePath, PathsLost
 from clussvc.system.storage.multipath import maps, multipathd
 from clussvc.system.storage.multipath.maps import MultipathMap
 from clussvc.system.storage.multipath.paths import DiskPath, ScsiPath
@@ -152,19 +154,24 @@ def _count_paths(disk: MultipathMap) -> tuple[list[str], list[str]]:
     return [name for name in members if members[name]], [name for name in members if not members[name]] + waiting
 
 
-def path_problem(disk: MultipathMap) -> str:
-    """Return the problem and its remedy if the map has lost a path or has no redundancy; else an empty string."""
+def path_fault(disk: MultipathMap) -> str:
+    """Return the fault if the map has lost a path or has no redundancy; else an empty string."""
     working, failed = _count_paths(disk)
-    remedy = "check the storage connections with 'multipath -ll'"
     if failed:
-        total = len(working) + len(failed)
-        return (
-            f"the multipath device {disk.name} has lost {len(failed)} of {total} paths ({', '.join(failed)}); {remedy}"
-        )
-    if len(working) < 2:
-        # The kernel deletes a path that has been down for long.
-        return f"the multipath device {disk.name} has {'only one' if working else 'no'} path; {remedy}"
-    return ""
+        return PathsLost(device=disk.name, failed=tuple(failed), total=len(working) + len(failed))
+    # The kernel deletes a path that has been down for long.
+    return NoSparePath(device=disk.name, working=len(working)) if len(working) < 2 else ""
+
+
+def path_problem(disk: MultipathMap) -> str:
+    """Like :func:`path_fault`, with the remedy."""
+    fault = path_fault(disk)
+    return f"{fault}; check the storage connections with 'multipath -ll'" if fault else ""
+
+
+def path_faults(device: str) -> str:
+    """Like :func:`path_fault`, for all maps below a device."""
+    return all_of(*map(path_fault, maps.maps_under(device)))
 
 
 def path_problems(device: str) -> str:

@@ -148,7 +148,7 @@ def test_health_checks(node, access):
 
     access.quorum = False
     status, text = ask(node, "/health")
-    assert status == 503 and "NODE2 and NODE3 are not heard" in text
+    assert status == 503 and access.view().note in text
     assert ask(node, "/group/WEB")[0] == 503, "whatever the log said last"
 
 

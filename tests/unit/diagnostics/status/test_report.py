@@ -14,6 +14,7 @@ from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.groups.reporting.explanations import Resilience
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import HeartbeatTimeout
 from clussvc.model.facts.resources.details import RestartDue, StartFailed
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Health
@@ -165,7 +166,11 @@ def test_owner_that_has_not_returned_from_a_power_loss() -> None:
 
     assert ["Up", "Unknown", "Up"] == [each["state"] for each in found["nodes"]]
     assert {"owner-unreachable": 0, "node-unreachable": 0} == {e["code"]: e["since_ms"] for e in found["problems"]}
-    result = handle(config, NodeDown(node=N2, incarnation=1, voters_version=0, because="no heartbeat"), NOW_MS)
+    result = handle(
+        config,
+        NodeDown(node=N2, incarnation=1, voters_version=0, because=HeartbeatTimeout(node="NODE2", silent_ms=900)),
+        NOW_MS,
+    )
     assert isinstance(result, Accepted) and "may have failed much earlier" in result.records[0].message
     assert [0] == [each["since_ms"] for each in report(result.config, view)["problems"] if each["kind"] == "node"]
 

@@ -7,7 +7,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.combining import all_of
 from clussvc.model.facts.nodes.down import HeartbeatTimeout
+from clussvc.model.facts.nodes.fencing import DeviceDisabled, DeviceFailed, StillSendsHeartbeats
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -240,7 +242,7 @@ def test_a_false_success_of_a_device_is_detected() -> None:
     harness.end(off=False)
     harness.run(STEP_MS)
     (failed,) = harness.updates()
-    assert "it reported N3 as off, but N3 is still sending heartbeats" in failed.because
+    assert StillSendsHeartbeats.within(failed.because).fields == {"device": "liar", "node": "N3"}
 
 
 def test_a_heartbeat_in_flight_does_not_contradict_the_device() -> None:
@@ -305,7 +307,9 @@ def test_a_level_with_a_disabled_power_feed_is_skipped() -> None:
     harness.end(off=False)
     harness.run(STEP_MS)
     assert [["ipmi"]] == [[each.name for each in order.devices] for order in harness.orders]
-    assert ["ipmi: it said no; b: it is disabled"] == [each.because for each in harness.updates()]
+    assert [all_of(DeviceFailed(device="ipmi", error="it said no"), DeviceDisabled(device="b"))] == [
+        each.because for each in harness.updates()
+    ]
 
 
 @pytest.mark.parametrize("required", [False, True])
@@ -315,7 +319,7 @@ def test_disabling_a_device_does_not_lift_required_fencing(required: bool) -> No
     voters = FailureQuorum(voters=harness.config.voters)
     down = declare_down(harness.config, harness.coordinator, node=N1, failure_quorum=voters, now_ms=harness.now_ms)
     assert ([] if required else [N3]) == [each.node for each in down]
-    assert (["ipmi: it is disabled"] if required else []) == [each.because for each in harness.updates()]
+    assert ([DeviceDisabled(device="ipmi")] if required else []) == [each.because for each in harness.updates()]
 
     harness.config = configured(device("ipmi"), required=required)
     assert 1 == len(harness.run(RETRY_MS))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.model.facts.nodes.links import CertificateProblem, ClosedByPeer, ConnectRefused, PeerCertificateRefused
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from clussvc.model.states import HealthFault, NodePhase
@@ -160,8 +161,8 @@ def test_missing_only_the_newest_entries_is_not_lag() -> None:
 @pytest.mark.parametrize(
     "why",
     [
-        "the certificate at TCP port 3343 of 10.0.0.2 is not accepted here: self-signed certificate",
-        "10.0.0.2 closed the connection; see the service log there",
+        PeerCertificateRefused(address="10.0.0.2", port=3343, error="self-signed certificate"),
+        ClosedByPeer(address="10.0.0.2"),
     ],
     ids=["seen by the others", "seen by the restored node"],
 )
@@ -175,7 +176,15 @@ def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: s
     assert "have different keys" in text
     assert "rotate-keys" in text
     # A crashed node also closes its connections, and must not be evicted for that.
-    assert ("evict it" in text) == ("certificate" in why)
+    assert ("evict it" in text) == isinstance(why, CertificateProblem)
+
+
+def test_a_host_name_does_not_make_a_failed_connection_a_problem_of_keys() -> None:
+    never_heard = HeartbeatTable(node=N1, timing=LAN)
+    never_heard.set_peers((N2,), 0)
+    refused = ConnectRefused(address="certificates.example.org", port=3343)
+
+    assert diagnosis(never_heard, NodeProbeResult(unreachable={N2: refused}), 3_000) == ""
 
 
 def test_a_connected_peer_without_heartbeats_may_be_waiting_for_a_new_log() -> None:
