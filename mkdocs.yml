@@ -171,6 +171,9 @@ nav:
           - reference/glossary.md
       - Diagnostics:
           - reference/problems.md
+          - reference/errors.md
+          - reference/risks.md
+          - reference/facts.md
           - reference/events.md
           - reference/metrics.md
           - reference/health-checks.md

@@ -43,5 +43,5 @@ class WillWriter:
                 if self._incarnation is not None:
                     write_will(self._run_dir, self._compose(self._incarnation), self._targets)
         except OSError as error:
-            # Without a will, the other nodes wait for the heartbeat timeout if the service dies.
-            log.warning("will.unwritten", because=error.strerror)
+            message = "If this service dies, the other nodes notice it only after the heartbeat timeout."
+            log.warning("will.unwritten", message=message, because=f"its notice cannot be stored: {error.strerror}")

@@ -116,6 +116,7 @@ class RollbackDetector:
         self.reverted_reason = reason
         log.critical(
             "node.has-forgotten",
+            message="This node's data were reverted, and it has no vote until it has caught up with the other nodes.",
             because=f"{reason}, so it may have lost votes and acknowledged changes; it has no vote until a majority of "
             "the other nodes has admitted it again",
         )
@@ -149,7 +150,8 @@ class RollbackDetector:
             os.pwrite(self._handle, record.ljust(_RECORD_BYTES - 1) + b"\n", 0)
         except OSError as error:
             if self._handle < 0:
-                log.warning("past.unwritten", path=str(self._high_water_file), because=error.strerror)
+                message = "This node may not notice if its data are reverted, because a file cannot be written."
+                log.warning("past.unwritten", message=message, path=str(self._high_water_file), because=error.strerror)
                 self._recorded = None
 
     def close(self) -> None:

@@ -50,7 +50,7 @@ SECTIONS: Final = {
         "diagnose": Subject("diagnosis.validate", "Search the history and the logs for known failure patterns."),
         "availability": Subject("diagnosis.availability", "Show uptime and outages."),
         "outcome": Subject("nodes.cluster", "Show the outcome of a change whose answer was lost."),
-        "lookup": Subject("diagnosis.lookup", "Show the meaning of a problem code, an event or an exit code."),
+        "lookup": Subject("diagnosis.lookup", "Show the meaning of a code, an event or an exit code."),
     },
     "Configuration": {
         "config": Subject("administration.configuration", "Configure the cluster; export, apply, undo and back up."),

@@ -332,4 +332,4 @@ class DiskLogThread:
             remedy = f". If no node can reach it any more, {FORCE_QUORUM_HINT}" if problem.code == "device-lost" else ""
             log.warning("quorum.trouble", code=problem.code, because=problem.detail + remedy)
         else:
-            log.info("quorum.well")
+            log.info("quorum.well", message="This node can use the quorum disk again.")

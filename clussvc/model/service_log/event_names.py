@@ -33,7 +33,7 @@ HISTORY: Final = {
     "cluster.renamed fence.renamed group.renamed network.renamed node.renamed resource.renamed": (
         "The object was renamed."
     ),
-    "cluster.changed fence.changed group.changed network.changed node.changed resource.changed": (
+    "cluster.changed fence.changed group.changed network.changed node.changed resource.changed resourcetype.changed": (
         "The object was changed in a way that has no event of its own."
     ),
     "cluster.quorum": "The quorum configuration changed.",
@@ -124,6 +124,7 @@ HISTORY: Final = {
     "resource.second_copy resource.second_copy_ended": "A resource also runs outside the cluster, or no longer does.",
     "resource.warning resource.warning_cleared": "A resource reports a warning, or no longer does.",
     "resource.event": "A resource reports something that has happened once.",
+    "timing.lengthened timing.shortened": "The timing profile auto has changed the lease and the detection time.",
     "type.registered type.deleted": "A resource type was registered or unregistered.",
     "history.gap": "The answering node lacks some events.",
 }

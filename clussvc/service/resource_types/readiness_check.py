@@ -130,7 +130,8 @@ class ReadinessChecker:
                     return
                 self._round(self._config())
             except ClusterError as error:
-                log.warning("rehearsal.failed", because=error.message)
+                message = "This node could not check whether it can run its resources, and tries again."
+                log.warning("rehearsal.failed", message=message, because=error.message)
 
     def _pause(self) -> bool:
         """Wait before a check, and longer while groups keep moving. Return False if the service stops."""

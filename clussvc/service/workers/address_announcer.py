@@ -115,9 +115,11 @@ class AddressAnnouncer:
         if self._answers.get(node) != answer:
             self._answers[node] = answer
             if answer:
-                log.warning("whereabouts.refused", by=int(node), because=answer)
+                message = "Another node has refused this node's changed addresses."
+                log.warning("whereabouts.refused", message=message, by=int(node), because=answer)
             else:
-                log.info("whereabouts.told", to=int(node), addresses=self._endpoint.addresses)
+                message = "Another node has accepted this node's changed addresses."
+                log.info("whereabouts.told", message=message, to=int(node), addresses=self._endpoint.addresses)
 
 
 def handle_announcement(

@@ -12,6 +12,7 @@ from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.engine import waits
 from clussvc.api.requests import Change, Start
 from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.user_input import units
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
@@ -43,12 +44,22 @@ properties.declare("config", "cluster")
 @flag("--no-defaults", "Omit the values that equal their defaults.")
 def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
     """Write the configuration as YAML, without secrets."""
+    from clussvc.admin.document.durations import with_duration_units
     from cluster_cli.inputs import documents
 
-    # Programs and the cluster.exe syntax get the stored names of resource types.
+    # Programs and the cluster.exe syntax get the stored names of resource types, and numbers without units.
     aliases = session.linux and not (session.json and file in (None, "", "-"))
     document = session.call(api.configuration.export(defaults=not no_defaults, aliases=aliases))
+    if aliases:
+        document = with_duration_units(document, _private_quantities(session))
     return _write(file, "The configuration", document, documents.to_yaml(document), session)
+
+
+def _private_quantities(session: Session) -> dict[str, dict[str, units.Quantity]]:
+    quantities = {}
+    for row in session.call(api.resource_type.types()):
+        quantities[row["name"]] = {known["name"].casefold(): units.declared(known) for known in row["private"]}
+    return quantities
 
 
 @query("config schema")

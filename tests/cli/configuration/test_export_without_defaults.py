@@ -91,3 +91,20 @@ def test_a_malformed_file_is_refused(cluster, text, message):
 def test_a_former_default_is_not_omitted():
     short = without_defaults({"cluster": {"TimingProfile": "lan"}})
     assert with_defaults(short, Config(cluster="c", name="C", level=LEVEL_MIN))["cluster"]["TimingProfile"] == "lan"
+
+
+@pytest.mark.parametrize("option", ["", "--no-defaults"])
+def test_durations_have_units_and_the_file_changes_nothing(cluster, tmp_path, option):
+    cluster(*DRIFT, "res APP /prop RestartPeriod=1800000", "res APP /priv HookTimeout=120")
+    linux_style(cluster, f"config export {tmp_path}/units.yaml {option}")
+    group = parse_yaml((tmp_path / "units.yaml").read_text())["groups"]["WEB"]
+    resource = group["Resources"]["APP"]
+
+    assert (group["FailoverPeriod"], resource["RestartPeriod"]) == ("1h", "30min")
+    assert resource["Parameters"]["HookTimeout"] == "2min"
+    cluster(f"/apply:{tmp_path}/units.yaml /yes /prune", status=3)
+
+
+def test_programs_and_the_cluster_exe_syntax_get_numbers(cluster):
+    for text in (linux_style(cluster, "config export --output json"), cluster("/export")):
+        assert parse_yaml(text)["groups"]["WEB"]["FailoverPeriod"] == 6

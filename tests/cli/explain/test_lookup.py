@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 
 import pytest
 from click.testing import CliRunner, Result
@@ -22,9 +24,13 @@ def lookup(*words: str) -> Result:
 @pytest.mark.parametrize(
     ("pattern", "expected"),
     [
-        ("No-Quorum", [("problem", "no-quorum")]),
+        ("No-Quorum", [("problem", "no-quorum"), ("error", "no-quorum"), ("risk", "no-quorum")]),
+        ("quorum.trouble", [("log line", "quorum.trouble")]),
+        ("copy:NODE2", [("warning", "copy")]),
+        ("refused-subfolders-2", [("warning", "refused-subfolders-*")]),
+        ("mariadb-cloned", [("fact", "mariadb-cloned")]),
         ("1069", [("event", "resource.failed")]),
-        ("group.wanted_*", [("event", "group.wanted_online"), ("event", "group.wanted_offline")]),
+        ("group.wanted_*line", [("event", "group.wanted_online"), ("event", "group.wanted_offline")]),
         ("5", [("exit code", ""), ("cluster.exe status", "")]),
     ],
 )
@@ -41,3 +47,16 @@ def test_everything_is_listed_without_a_pattern():
 
 def test_an_unknown_code_is_not_found():
     assert 4 == lookup("no-such-code").exit_code
+
+
+def test_an_event_has_the_fields_of_its_fact():
+    (entry,) = json.loads(lookup("copies.in-step", "--output", "json").stdout)
+    assert ["in_sync", "lost", "resource"] == entry["fields"]
+
+
+def test_the_meanings_are_loaded_only_when_the_command_runs():
+    program = (
+        "import sys, cluster_cli.main, cluster_cli.commands.diagnosis.lookup\n"
+        "assert not {'clussvc.diagnostics.codes', 'cluster_cli.commands.diagnosis.meanings'} & sys.modules.keys()"
+    )
+    subprocess.run([sys.executable, "-c", program], check=True)

@@ -14,15 +14,26 @@ from clussvc.admin.metrics.families import MetricsInput, families
 from clussvc.admin.packages.discovery import has_part
 from clussvc.diagnostics import problem_codes
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.codes import errors, log_events, risks, warnings
 from clussvc.model.service_log import event_names
 from clussvc.resources.manifests import BUILT_IN, PACKAGES
+from cluster_cli.commands.diagnosis.meanings import fact_entries
 from tests.cli.fake_access import FakeAccess
-from tests.docs.generate.markdown import code, from_help, table
+from tests.docs.generate.markdown import code, from_help, section, table
 from tests.docs.pages import ROOT
 
 
 def _problems(meanings: Mapping[str, str]) -> str:
     return table(("Code", "Meaning"), ((code(*codes.split()), from_help(text)) for codes, text in meanings.items()))
+
+
+def _sections(tables: Mapping[str, Mapping[str, str]], depth: int) -> str:
+    return "".join(section(title, _problems(meanings), depth=depth) for title, meanings in tables.items())
+
+
+def _facts() -> str:
+    rows = ((code(entry.name), code(*entry.fields), from_help(entry.meaning)) for entry in fact_entries())
+    return table(("Code", "Fields", "Meaning"), rows)
 
 
 def _events(meanings: Mapping[str, str]) -> str:
@@ -73,7 +84,31 @@ def _alerts() -> str:
     return table(("Alert", "Severity", "After", "Summary"), rows)
 
 
+_ERRORS = {
+    "Requests": errors.REQUESTS,
+    "Configuration": errors.CONFIGURATION,
+    "Files and backups": errors.FILES,
+    "Nodes, quorum and fencing": errors.NODES,
+    "A node's data and connections": errors.STORAGE,
+    "Operations": errors.OPERATIONS,
+    "Resources": errors.RESOURCES,
+    "Databases and mirrored disks": errors.DATA,
+    "File servers": errors.SHARES,
+    "Load balancing": errors.LOAD_BALANCING,
+}
+_RISKS = {"Kinds": risks.KINDS, "Causes": risks.CAUSES, "Operations": risks.OPERATIONS}
+_WARNINGS = {
+    "Any resource": warnings.GENERAL,
+    "Services, addresses and disks": warnings.SERVICES,
+    "Replicated data": warnings.DATA,
+    "File servers": warnings.SHARES,
+}
+
 PARTS = {
+    "error codes": lambda: _sections(_ERRORS, depth=2),
+    "risk codes": lambda: _sections(_RISKS, depth=3),
+    "warning keys": lambda: _sections(_WARNINGS, depth=3),
+    "fact codes": _facts,
     "problems of nodes": lambda: _problems(problem_codes.NODES),
     "problems of groups": lambda: _problems(problem_codes.GROUPS),
     "problems of load balancing": lambda: _problems(problem_codes.LOAD_BALANCING),
@@ -82,7 +117,7 @@ PARTS = {
     "problems of the past": lambda: _problems(problem_codes.HISTORY),
     "events of the history": lambda: _events(event_names.HISTORY),
     "events of a node": lambda: _events(event_names.LOCAL),
-    "events of the log": lambda: _events(event_names.LOG_ONLY),
+    "events of the log": lambda: _events(dict(sorted((event_names.LOG_ONLY | log_events.ALL).items()))),
     "metrics": _metrics,
     "alerts": _alerts,
 }

@@ -181,3 +181,19 @@ class PasswordReset(Fact, code="postgresql-password-reset"):
 
     def wording(self) -> str:
         return f"the role {self.role} was changed; its password was reset to the Password of the replicas"
+
+
+class TableLocked(Fact, code="table-locked"):
+    """Writes to a PostgreSQL table wait for the lock of another session or of a prepared transaction."""
+
+    wait_ms: int
+    pid: int
+    user: str
+    state: str
+
+    def wording(self) -> str:
+        problem = f"writes have waited more than {self.wait_ms / 1000:g} s for a table lock of"
+        if not self.pid:
+            return f"{problem} a prepared transaction. Finish it; see pg_prepared_xacts"
+        remedy = f"Let it finish, or run SELECT pg_terminate_backend({self.pid})"
+        return f"{problem} session {self.pid} ({self.user}, {self.state}). {remedy}"

@@ -73,7 +73,8 @@ class Preparer:
             try:
                 self.poll()
             except (OSError, ClusterError) as error:
-                log.warning("rehearsal.failed", because=f"a preparation cannot be run: {error}")
+                message = "The prepare step of a deployment could not be run on this node, and is tried again."
+                log.warning("rehearsal.failed", message=message, because=str(error))
                 self._stopping.wait(RETRY_S)
 
     def poll(self) -> None:

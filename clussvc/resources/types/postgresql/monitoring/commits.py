@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.facts.fact import Fact
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT
 from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import update_warning
+from clussvc.resources.types.postgresql.facts import TableLocked
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.worker import Worker
@@ -41,22 +41,6 @@ where waiting.pid in (select pid from pg_locks where not granted and mode = 'Row
 """
 """Query for a session that keeps writers out of a whole table. The row of a prepared transaction is empty."""
 WRAPAROUND: Final = "select datname from pg_database where age(datfrozenxid) >= 2147483647 - 3000000"
-
-
-class TableLocked(Fact, code="table-locked"):
-    """Writes to a PostgreSQL table wait for the lock of another session or of a prepared transaction."""
-
-    wait_ms: int
-    pid: int
-    user: str
-    state: str
-
-    def wording(self) -> str:
-        problem = f"writes have waited more than {self.wait_ms / 1000:g} s for a table lock of"
-        if not self.pid:
-            return f"{problem} a prepared transaction. Finish it; see pg_prepared_xacts"
-        remedy = f"Let it finish, or run SELECT pg_terminate_backend({self.pid})"
-        return f"{problem} session {self.pid} ({self.user}, {self.state}). {remedy}"
 
 
 def commit_obstacles(session: SqlSession, lock_wait_s: float = LOCK_WAIT_S) -> Iterator[str]:
