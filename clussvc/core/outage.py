@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from clussvc.core.context import NodeContext
 from clussvc.core.interruptions import InterruptionReporter
 from clussvc.model.config import Config
@@ -133,4 +135,7 @@ class OutageTracker:
         if self._request in config.recent:
             self._ended = self._request = None
         else:
-            self._request = self._context.propose(PURPOSE, self._ended[1], request=self._request)
+            # The wall clock may have been set since the admission.
+            context, (outage, report) = self._context, self._ended
+            report = replace(report, began_ms=context.wall_ms - (context.now_ms - outage.began_ms))
+            self._request = context.propose(PURPOSE, report, request=self._request)

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.groups.impact.assessment import Comparison, assess
-from clussvc.groups.networks import client_network_of
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.replica_users import replicas_used_by
@@ -31,6 +30,7 @@ from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.farm_state import farms
 from clussvc.state.nodes.connectivity import interface_states
 from clussvc.state.nodes.fence_levels import fence_levels, is_fenced_when_lost
+from clussvc.state.resources.client_networks import client_network_of
 
 NO_SITES = "No node has a site. Set one with: cluster node set NAME Site=NAME"
 VALID_S = 60.0

@@ -23,6 +23,7 @@ from clussvc.model.objects.networks import Network, default_network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Checkpoint, Resource
 from clussvc.model.operations import Operation
+from clussvc.model.outages.ledger import EMPTY_LEDGER, Ledger
 from clussvc.model.outages.open_incidents import AlertState
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
@@ -156,6 +157,8 @@ class Config:
     """
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
+    outages: Ledger = field(default=EMPTY_LEDGER, compare=False, repr=False)
+    """The memory of the outage recorder. No decision reads it, and only snapshots from level 5 on contain it."""
 
     # --- Queries (each is a lookup or a short scan) -------------------------------------------------------------------
 

@@ -320,6 +320,8 @@ class ResourceReported:
     terminated: bool = False
     exited: bool = False
     """It failed because an essential process exited by itself, and not by a signal."""
+    at_ms: int = field(default=0, compare=False)
+    """When the state changed, on the core's clock; 0 if unknown. A busy service reads the report later."""
 
 
 @tagged("CommandRefused")

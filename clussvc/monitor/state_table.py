@@ -34,6 +34,7 @@ from clussvc.monitor.process.tags import ProcessTags
 from clussvc.monitor.resource_slot import ResourceSlot, Termination
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.system import masking
+from clussvc.system.clock import steady_ms
 from clussvc.system.syscalls import monotonic_ms
 
 _BEFORE_OFFLINE: Final = frozenset({CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
@@ -445,6 +446,7 @@ class StateTable:
                 detail=detail,
                 terminated=terminated,
                 exited=slot.state is ResourceState.FAILED and slot.handle.exited_in_run == slot.handle.run_number,
+                at_ms=steady_ms(),
             )
         )
 

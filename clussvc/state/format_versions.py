@@ -76,6 +76,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "patch_scheduled_ms",
         "outage_reported_ms",
         "alerts",
+        "outages",
         "certificate_expiry_ms",
         "certificates_forgotten",
     ),
@@ -157,9 +158,10 @@ def allowed_at_level(config: Config | None, update: Update) -> bool:
 
 
 def later_values(obj: object) -> dict[str, Any]:
-    """Return the later fields of a configuration object that differ from their default."""
+    """Return the later fields of a configuration object that differ from their default, except its ledger."""
     defaults = later_defaults(type(obj))  # type: ignore[arg-type]  # classes can be hashed
-    return {name: getattr(obj, name) for name, default in defaults.items() if getattr(obj, name) != default}
+    names = (name for name in defaults if name != "outages")
+    return {name: getattr(obj, name) for name in names if getattr(obj, name) != defaults[name]}
 
 
 @cache

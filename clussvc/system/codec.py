@@ -24,7 +24,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import MISSING, fields, is_dataclass
+from dataclasses import MISSING, fields, is_dataclass, replace
 from functools import cache
 from types import UnionType
 from typing import Any, Final, TypeVar, Union, get_args, get_origin
@@ -39,6 +39,7 @@ from clussvc.model.facts.texts import facts_of, with_facts, with_texts
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import FACTS_LEVEL, FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.messages import encodable
+from clussvc.model.outages.ledger import EMPTY_LEDGER
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.resources.resource_type import (
     PROPERTY_TRAITS,
@@ -200,10 +201,15 @@ def encode_config(config: Config) -> bytes:
     Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
     version = CONFIG_VERSION if config.level >= CONFIG_VERSION_LEVEL else FORMAT_VERSION
-    shaped: Any = _without_unused_fields(config)
+    shaped: Any = _without_unused_fields(config if config.level >= FACTS_LEVEL else _without_ledger(config))
     if config.level >= FACTS_LEVEL and (facts := facts_of(config)):
         shaped["facts"] = facts
     return _encode(shaped, "the configuration", CONFIG_BYTES_MAX, version=version)
+
+
+def _without_ledger(config: Config) -> Config:
+    """Level 4 has no ledger of outages, so the nodes of an upgraded cluster may have different ones."""
+    return replace(config, outages=EMPTY_LEDGER)
 
 
 class _Beside(msgspec.Struct):
@@ -225,7 +231,7 @@ def decode_config(data: bytes) -> Config:
 
 def config_digest(config: Config) -> str:
     """Return the SHA-256 of the encoded configuration. It is equal on all nodes at the same log index."""
-    config = without_prose(config)
+    config = _without_ledger(without_prose(config))
     if config.level >= FACTS_LEVEL:
         config = with_texts(config, _without_wording)
     return hashlib.sha256(encode_config(config)).hexdigest()

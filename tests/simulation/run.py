@@ -384,6 +384,7 @@ class _ScenarioRunner:
             sites.await_votes(world)
         self._wait_until_idle()
         world.run_for(max(0, SCENARIO_MS_MIN - world.now_ms))
+        world.outages.check()
 
     def _make_database(self) -> SimDatabase:
         world = self._world

@@ -75,9 +75,13 @@ class StatusChecker:
         """Note the true time of a proposal."""
         self._proposed_ms.setdefault((proposal.request, proposal.at_ms), self._world.now_ms)
 
+    def proposed_ms(self, proposal: Proposal) -> int:
+        """Return the true time of a proposal that is being committed."""
+        return self._proposed_ms.get((proposal.request, proposal.at_ms), self._world.now_ms)
+
     def committed(self, proposal: Proposal, records: tuple[Record, ...]) -> None:
         """Add the events of a log entry to the history."""
-        at_ms = self._proposed_ms.get((proposal.request, proposal.at_ms), self._world.now_ms)
+        at_ms = self.proposed_ms(proposal)
         for record in records:
             self.events.append(HistoryEntry(cursor=len(self.events) + 1, at_ms=at_ms, record=record))
 
@@ -102,6 +106,8 @@ class StatusChecker:
     def tick(self) -> None:
         """Take a sample if one is due."""
         world = self._world
+        if self._next_ms is not None:
+            world.outages.sample()
         if self._next_ms is None or world.now_ms < self._next_ms:
             return
         self._next_ms = world.now_ms + SAMPLE_MS

@@ -109,6 +109,7 @@ from tests.simulation.logs.base import LogModel
 from tests.simulation.logs.disk import simulated_quorum
 from tests.simulation.logs.model import OrderedLog
 from tests.simulation.logs.switching import SwitchingLog
+from tests.simulation.outage_checker import OutageChecker
 from tests.simulation.status_checker import StatusChecker
 from tests.simulation.trace_format import format_event
 
@@ -228,6 +229,7 @@ class World:
         self.checker = InvariantChecker(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
         self.checker.witness = self.witness.decisions
         self.status = StatusChecker(self)
+        self.outages = OutageChecker(self)
         self.log: LogModel
         if log != "ordered":
             settings = RaftSettings(
@@ -546,6 +548,7 @@ class World:
         assert machine.core is not None
         machine.last_config = machine.core.config
         self.status.service_ends(machine)
+        self.outages.service_ends(machine)
         machine.core = None
         if machine.heartbeats is not None:
             machine.heartbeats.end()

@@ -19,6 +19,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import WHOLE_CLUSTER, Operation, find_operation
+from clussvc.model.outages.ledger import EMPTY_LEDGER
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
 from clussvc.model.security.quoted_output import without_output
@@ -52,6 +53,7 @@ def config_for_token(scope: Scope, caller: Caller) -> Config:
         fence_devices={key: replace(device, private={}) for key, device in config.fence_devices.items()},
         recent={},
         token_groups={},
+        outages=EMPTY_LEDGER,
     )
 
 

@@ -11,13 +11,13 @@ from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.outages import Outage, farm_outages
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.sentences.events import former_owner
+from clussvc.state.resources.client_networks import client_network_of
 
 
 class EventIndex:

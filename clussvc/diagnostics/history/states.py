@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -15,6 +14,7 @@ from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Reco
 from clussvc.model.sentences.events import former_owner
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.resources.client_networks import client_network_of
 
 ONLINE: Final = "online"
 DOWN: Final = "down"

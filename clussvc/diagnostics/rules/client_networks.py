@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.groups.networks import network_of
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import InterfaceState, ResourceState
 from clussvc.model.suggestions import advice
 from clussvc.state.nodes.connectivity import interface_states, no_problems_reported
+from clussvc.state.resources.client_networks import network_of
 
 
 def client_network_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -431,6 +431,8 @@ class OwnedGroups:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self.configured_monitor(command.resource)
                     begin_start(config, config.resources[command.resource], self.local, now_ms)
+                elif isinstance(command, (TakeOffline, TerminateResource)) and command.resource in sequencer.locals:
+                    sequencer.locals[command.resource].note_stop(now_ms)
             # An unchanged specification is not sent again.
             for resource in members:
                 if follows_group(config, resource) and ready(resource.id):

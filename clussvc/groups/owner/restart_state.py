@@ -46,6 +46,8 @@ _RESOURCE_TIMES: Final = (
     "changed_running_ms",
     "escalated_ms",
     "start_began_ms",
+    "started_ms",
+    "stopped_ms",
 )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping, Set
+from dataclasses import replace
 
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_table import GroupTable
@@ -109,9 +110,32 @@ class StateReports:
         for line in lines:
             if record := unreported_start(config.resources[line.resource], self._table.local(line.resource)):
                 starts[line.resource] = record
-        return ReportStates(
+        report = ReportStates(
             node=self._table.node, incarnation=incarnation, lines=tuple(lines), failures=failures, starts=starts
         )
+        return replace(report, ages_ms=self._ages_ms(config, lines, now_ms)) if config.level >= FACTS_LEVEL else report
+
+    def _ages_ms(self, config: Config, lines: Iterable[ResourceStatus], now_ms: int) -> dict[ResourceId, int]:
+        """Return how long ago the resources came online or ceased to be.
+
+        The group's latest start dates one that is online, because its dependents may have restarted without a report.
+        """
+        ages_ms = {}
+        latest_start_ms: dict[GroupId, int | None] = {}
+        for line in lines:
+            known = config.resources[line.resource]
+            sequencer = self._table.sequencer_of(line.resource)
+            assert sequencer is not None
+            if line.state is ResourceState.ONLINE:
+                if known.group not in latest_start_ms:
+                    starts_ms = (local.started_ms for local in sequencer.locals.values())
+                    latest_start_ms[known.group] = max(filter(None, starts_ms), default=None)
+                changed_ms = latest_start_ms[known.group]
+            else:
+                changed_ms = sequencer.locals[line.resource].stopped_ms if known.state is ResourceState.ONLINE else None
+            if changed_ms is not None:
+                ages_ms[line.resource] = now_ms - changed_ms
+        return ages_ms
 
     def _restarts(self, config: Config, failures: Iterable[ResourceFailure]) -> list[ResourceStatus]:
         """Return the states of failed resources that were restarted before their failure could be reported.

@@ -189,8 +189,9 @@ class SuspendedGroups:
         if report.epoch != held.epoch:
             return
         state = report.state if isinstance(report, ResourceReported) else ResourceState.FAILED
-        if state is ResourceState.ONLINE and held.resuming:
+        if isinstance(report, ResourceReported) and state is ResourceState.ONLINE and held.resuming:
             held.resumed = True
+            suspension.locals[report.resource].started_ms = min(report.at_ms or now_ms, now_ms)
             self._dirty.add(suspension.group.id)
         elif isinstance(report, ResourceReported) and self._fails_alone(suspension, report):
             held.resumed, held.failure = True, report

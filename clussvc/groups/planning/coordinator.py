@@ -28,7 +28,7 @@ from clussvc.quorum.membership.failure_quorum import FailureQuorum
 from clussvc.quorum.membership.fencing import end_fence_waits, with_doubt
 from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.quorum.virtual_voter import WitnessDecision
-from clussvc.state.apply.entry import apply
+from clussvc.state.apply.entry import apply_update, apply_with
 from clussvc.state.updates import Batch, DropVote, NodeDown, Proposal, Update
 
 GROUPS_PER_PLAN_MAX = 100
@@ -141,4 +141,4 @@ def _config_after(config: Config, updates: list[Update], node: NodeId, wall_ms: 
     proposal = Proposal(
         request=RequestId("expected"), proposer=node, at_ms=wall_ms, update=Batch(updates=tuple(updates))
     )
-    return apply(config, proposal).config
+    return apply_with(apply_update, config, proposal).config

@@ -133,6 +133,10 @@ class LocalResource:
     """When the start began that is being measured."""
     start_record: StartRecord | None = None
     """The result of its latest start."""
+    started_ms: int | None = None
+    """When its monitor last found it online."""
+    stopped_ms: int | None = None
+    """When that run failed or began to stop."""
 
     @property
     def has_drained(self) -> bool:
@@ -230,10 +234,12 @@ class LocalResource:
         """
         if report.epoch != self.epoch:
             return
+        changed_ms = min(report.at_ms or now_ms, now_ms)
         match report.state:
             case ResourceState.ONLINE if self.state is ResourceState.ONLINE_PENDING:
                 self.state, self.detail = ResourceState.ONLINE, report.detail
                 self.online_since_ms = now_ms
+                self.started_ms, self.stopped_ms = changed_ms, None
                 self._end_check_failure()
             case ResourceState.ONLINE_PENDING if self.state is ResourceState.ONLINE_PENDING:
                 self.detail = fitted(report.detail, DETAIL_LENGTH_MAX)
@@ -256,6 +262,7 @@ class LocalResource:
                         is_check=is_check,
                         spare=spare,
                     )
+                    self._date_failure(now_ms, changed_ms)
                 elif report.terminated:
                     # It failed while stopping; all that matters is that it is gone.
                     self._stopped()
@@ -263,6 +270,16 @@ class LocalResource:
                     self.termination_failed(report.detail, now_ms)
             case _:
                 pass
+
+    def _date_failure(self, noticed_ms: int, failed_ms: int) -> None:
+        self.note_stop(failed_ms)
+        if self.untold and self.untold[-1].at_ms == noticed_ms:
+            self.untold[-1] = replace(self.untold[-1], at_ms=failed_ms)
+
+    def note_stop(self, at_ms: int) -> None:
+        """Date the end of the current run, unless it has ended already."""
+        if self.stopped_ms is None:
+            self.stopped_ms = at_ms
 
     def abandon_start(self, *, terminated: bool) -> None:
         """End the start of an idle alternative. This is not counted as a failure."""

@@ -70,6 +70,8 @@ def as_of_level_4(value: T, previous: object = None) -> T:
 
 
 def _translated(text: str, place: str) -> str:
+    if place.startswith("Outage."):  # Level 4 does not store the ledger of outages.
+        return text
     if isinstance(text, Fact) and is_same_text(read_text(text, place), text):
         return text
     translated = read_text(write_text(text), place)

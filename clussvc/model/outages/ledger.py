@@ -28,10 +28,22 @@ class Track:
     """The keys of everything that keeps the open outage from ending."""
     restored_ms: tuple[int, int] = (0, 0)
     """The bounds of the latest end of an impairment."""
+    wanted_ms: int = 0
+    """For a group: when it was requested to run; 0 while it is not."""
     requested_ms: int = 0
     """For a group: when its pending move or restart was requested."""
     confirmed_ms: int = 0
     """When a node last reported as a member, or when a group was assigned."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeletedGroup:
+    """What the rows of a deleted group need."""
+
+    name: str
+    parent: str
+    owner: NodeId | None
+    deleted_ms: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,8 +54,8 @@ class Ledger:
     nodes: Mapping[NodeId, Track] = field(default_factory=dict)
     cluster: Outage | None = None
     """The latest outage of the whole cluster."""
-    deletions: Mapping[str, int] = field(default_factory=dict)
-    """The latest groups that were deleted while in service, by name, each with the end of its service."""
+    deleted: Mapping[GroupId, DeletedGroup] = field(default_factory=dict)
+    """The latest groups that were deleted. They keep their tracks, for an undo and for a loss that is noticed later."""
 
 
 EMPTY_LEDGER: Final = Ledger()

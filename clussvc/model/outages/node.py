@@ -14,6 +14,9 @@ from clussvc.model.facts.fact import Text
 NODE_OUTAGE: Final = "node.outage"
 CLUSTER_OUTAGE: Final = "cluster.outage"
 
+SIGN_OF_LIFE_MS: Final = 5_000
+"""The interval at which a service writes its sign of life. A start that is this uncertain is only an estimate."""
+
 POWER_LOSS: Final = "it lost power or was reset"
 WATCHDOG_RESET: Final = "its watchdog reset it"
 SERVICE_EXIT: Final = "its cluster service exited without a shutdown"

@@ -13,7 +13,7 @@ The other modules of this package handle the individual updates. This module imp
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from clussvc.model.config import Config
 from clussvc.model.facts.changes.cluster import EventLimit, MoreEvents
@@ -31,6 +31,7 @@ from clussvc.state.apply.handlers import handle
 from clussvc.state.apply.network import networks
 from clussvc.state.apply.network.cluster_address import with_cluster_address
 from clussvc.state.apply.network.outages import cut_off_events
+from clussvc.state.apply.outages.recorder import record_outages
 from clussvc.state.audit_trail import number_changes, with_audit_details
 from clussvc.state.autonomy.switching import enforce_autonomy
 from clussvc.state.checks.names import with_existing_name
@@ -72,6 +73,8 @@ class Applied:
     outages: tuple[Outage, ...] = ()
     """The rows of the outage table that the entry adds, replaces or withdraws."""
     service_changes: tuple[ServiceChange, ...] = ()
+    updates: tuple[Update, ...] = field(default=(), compare=False)
+    """The updates that were accepted."""
 
 
 def cluster_exists(config: Config | None) -> bool:
@@ -86,15 +89,22 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
     the request id.
     """
     assert config is None or config.level >= LEVEL_MIN or not cluster_exists(config), "a migration converts it first"
-    return apply_with(apply_update, config, proposal)
+    applied = apply_with(apply_update, config, proposal)
+    if not applied.updates:
+        return applied
+    ledger, outages, service_changes = record_outages(
+        config or _EMPTY_CONFIG, applied.config, proposal, applied.updates
+    )
+    after = applied.config if ledger is applied.config.outages else replace(applied.config, outages=ledger)
+    return replace(applied, config=after, outages=outages, service_changes=service_changes)
 
 
 def apply_with(step: Step, config: Config | None, proposal: Proposal) -> Applied:
-    """Apply an entry by the common rules, and each of its updates with ``step``. Migrations pass their own."""
+    """Apply an entry by the common rules, and each of its updates with ``step``. This records no outages."""
     before = config if config is not None else _EMPTY_CONFIG
     if proposal.request in before.recent:
         return Applied(config=before, refusal=recent_refusal(before, proposal.request))
-    after, refusal, records = _apply_all(step, before, proposal)
+    after, refusal, records, accepted = _apply_all(step, before, proposal)
     refusal = refusal and with_existing_name(after, refusal)
     stored = refusal and stored_refusal(refusal)
     changes = number_changes(records, before.changes)
@@ -102,25 +112,29 @@ def apply_with(step: Step, config: Config | None, proposal: Proposal) -> Applied
         config=replace(after, recent=_remember(before, proposal.request, stored), changes=changes),
         refusal=refusal,
         records=bounded_records(records),
+        updates=tuple(accepted),
     )
 
 
 def config_after(config: Config, update: Update, proposer: NodeId, at_ms: int) -> Config:
     """Return the configuration that an update would produce, without the ids of recent requests."""
     proposal = Proposal(request=RequestId("trial"), proposer=proposer, at_ms=at_ms, update=update)
-    return apply(replace(config, recent={}), proposal).config
+    return apply_with(apply_update, replace(config, recent={}), proposal).config
 
 
-def _apply_all(step: Step, config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:
+def _apply_all(
+    step: Step, config: Config, proposal: Proposal
+) -> tuple[Config, Report | None, list[Record], list[Update]]:
     update = proposal.update
     if not isinstance(update, Batch):
         updates: tuple[Update, ...] = (update,)
     elif len(update.updates) > BATCH_UPDATES_MAX:
-        return config, batch_too_long(len(update.updates), BATCH_UPDATES_MAX), []
+        return config, batch_too_long(len(update.updates), BATCH_UPDATES_MAX), [], []
     else:
         updates = update.updates
     refusal: Report | None = None
     records: list[Record] = []
+    accepted: list[Update] = []
     before, undone = config, 0
     for each in updates:
         undone = each.event if isinstance(each, RecordUndo) else undone
@@ -135,11 +149,12 @@ def _apply_all(step: Step, config: Config, proposal: Proposal) -> tuple[Config, 
             else:
                 records += result.records
             config = result.config
+            accepted.append(each)
         elif refusal is None:
             refusal = result
     if refusal is not None and isinstance(update, Batch) and update.whole:
-        return before, refusal, []
-    return config, refusal, records
+        return before, refusal, [], []
+    return config, refusal, records, accepted
 
 
 def _remember(config: Config, request: RequestId, refusal: Report | None) -> dict[RequestId, Report | None]:

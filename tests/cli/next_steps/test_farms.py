@@ -69,7 +69,7 @@ def test_a_starting_host(user):
     user.world.behaviour.start_ms = (9_000, 9_000)
     user.world.fail_resource(HOST)
     user.wait()
-    user.inspect("nlb-host-pending", "its process ended")
+    user.inspect("nlb-host-pending", "SIGKILL")
 
 
 @covers("nlb-host-down")

@@ -48,7 +48,7 @@ def test_a_node_that_is_lost_repeatedly(user):
 def test_a_group_that_fails_everywhere(user):
     fail_everywhere(user, "")
     user.inspect("failover-repeated", "it would not start")
-    user.inspect("resource-failed", "its process ended")
+    user.inspect("resource-failed", "SIGKILL")
 
 
 def test_a_failed_fence(user):

@@ -10,11 +10,12 @@ from __future__ import annotations
 import random
 import zlib
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from clussvc.groups.resources.monitor_session import ResourcesReleased
-from clussvc.model.facts.resources.details import StopFailed
+from clussvc.model.facts.resources.causes import ProcessKilled
+from clussvc.model.facts.resources.details import StartFailed, StopFailed
 from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
@@ -274,6 +275,8 @@ class SimMonitor:
 
     def _report(self, report: MonitorReport | ResourcesReleased) -> None:
         environment = self._environment
+        if isinstance(report, ResourceReported):
+            report = replace(report, at_ms=environment.clock.now_ms)
 
         def arrive() -> None:
             # The report was already written, so it arrives even if the monitor dies or is frozen.
@@ -473,7 +476,11 @@ class SimMonitor:
             if not started:
                 self._broken.add(resource)
             state = ResourceState.ONLINE if started else ResourceState.FAILED
-            failure = NoInterfaceInSubnet(address="192.0.2.1", host_prefix=32) if foreign else "it would not start"
+            failure = (
+                NoInterfaceInSubnet(address="192.0.2.1", host_prefix=32)
+                if foreign
+                else StartFailed(failure="it would not start")
+            )
             detail = environment.behaviour.online_detail.get(resource, "") if started else failure
             self._report(ResourceReported(resource=resource, epoch=command.epoch, state=state, detail=detail))
 
@@ -533,5 +540,10 @@ class SimMonitor:
         if epoch is not None and resource not in self.busy and not self.dead and not self.frozen:
             self._broken.add(resource)
             self._report(
-                ResourceReported(resource=resource, epoch=epoch, state=ResourceState.FAILED, detail="its process ended")
+                ResourceReported(
+                    resource=resource,
+                    epoch=epoch,
+                    state=ResourceState.FAILED,
+                    detail=ProcessKilled(pid=1, program=resource, signal="SIGKILL"),
+                )
             )

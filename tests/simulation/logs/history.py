@@ -182,6 +182,7 @@ class CommonHistory:
         self._entries.append(entry)
         self.entries.append((proposal, entry.applied.config, entry.applied.refusal))
         self.world.checker.committed(index, proposal, before, entry.applied.config)
+        self.world.outages.committed(before, proposal, entry.applied)
         self.world.status.committed(proposal, entry.applied.records)
         return entry
 

@@ -45,6 +45,7 @@ class OrderedLog:
         self.entries.append((proposal, applied.config, applied.refusal))
         self._records.append(applied.records)
         self._world.checker.committed(len(self.entries), proposal, before, applied.config)
+        self._world.outages.committed(before, proposal, applied)
         self._world.status.committed(proposal, applied.records)
         return applied.refusal
 

@@ -7,10 +7,11 @@ from typing import Any
 
 import pytest
 
-from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes, network_of, properties_on_node
+from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes, properties_on_node
 from clussvc.model.config import Config
 from clussvc.model.objects.networks import Interface, default_network
 from clussvc.model.objects.resources import Resource
+from clussvc.state.resources.client_networks import network_of
 
 from .samples import N1, N2, N3, cluster, group, node, resource
 

@@ -33,7 +33,7 @@ def cut_off_events(before: Config, after: Config, update: Update) -> Iterator[Re
         return
     earlier = {network.id: network for network in before.all_networks}
     for network in after.all_networks:
-        was, now = _cut_off(before, earlier.get(network.id)), _cut_off(after, network)
+        was, now = cut_off_nodes(before, earlier.get(network.id)), cut_off_nodes(after, network)
         for key in sorted(was.keys() | now.keys()):
             node, old, new = after.nodes.get(key), was.get(key), now.get(key)
             if node is None or not node.up or (old and new and _is_same_doubt(old, new)):
@@ -54,7 +54,7 @@ def _is_same_doubt(old: str, new: str) -> bool:
     return Unlocated.occurs_in(old) == Unlocated.occurs_in(new)
 
 
-def _cut_off(config: Config, network: Network | None) -> dict[NodeId, str]:
+def cut_off_nodes(config: Config, network: Network | None) -> dict[NodeId, str]:
     """Return the nodes whose interface has failed or reaches no other one, each with the reason."""
     if network is None or not network.client:
         return {}

@@ -1,0 +1,262 @@
+"""Outage checker: compares the outages that ``apply`` has recorded with what the simulated machines really served.
+
+It has one rule, **true outages**: each true outage lies within recorded bounds, and the bounds are narrow. At each
+sample a group that is down must be between the earliest start and the latest end of a row, and a group that serves or
+is not wanted must not be in the certain part of one. The width of a row's bounds is limited by the faults at that time.
+
+Two things cannot be measured, and are defined by the injected faults alone: a pause below the resolution of the
+heartbeats, and what a member's service had been unable to report when it was killed.
+
+The truth comes from the monitors and from the administrators' requests, never from the rows. Entries are recorded with
+their true time, because some faults set wall clocks wrong by months.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from itertools import takewhile
+from typing import TYPE_CHECKING
+
+from clussvc.core.serving.pauses import PAUSE_MS_MIN
+from clussvc.model.config import Config
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.index import changed_keys
+from clussvc.model.monitor_messages import SERVING_LEVEL
+from clussvc.model.outages.ledger import Ledger
+from clussvc.model.outages.node import SIGN_OF_LIFE_MS
+from clussvc.model.outages.outage import Outage
+from clussvc.state.apply.entry import Applied
+from clussvc.state.apply.outages.recorder import record_outages
+from clussvc.state.updates import Proposal, ReportNodeOutage
+from tests.simulation.checker import Violation
+from tests.simulation.components.machine import Machine
+from tests.simulation.components.scheduler import WALL_START_MS
+
+if TYPE_CHECKING:
+    from tests.simulation.world import World
+
+RULE = "true outages"
+RESOLUTION_MS = 50
+"""The error of a time that comes from the drift of clocks and the travel of messages."""
+WIDTH_MS = 300
+"""The limit for the width of a bound while nothing is wrong. It allows for one resource's stop or start."""
+
+
+@dataclass(slots=True)
+class _Sample:
+    at_ms: int
+    config: Config
+    serving: set[ResourceId]
+    unknown: set[ResourceId]
+    """The resources that run on without supervision, as just after a pause, or whose state cannot be measured."""
+    members: set[NodeId]
+    has_fault: bool
+
+
+class OutageChecker:
+    """The outage table of one world, and the samples to judge it by. Times are on the true wall clock."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self.rows: dict[str, Outage] = {}
+        self._ledger: Ledger | None = None
+        """The checker's own ledger, once a proposal has had a wrong time."""
+        self._samples: list[_Sample] = []
+        self._requests: dict[GroupId, list[tuple[ResourceId, int, int]]] = defaultdict(list)
+        """Each change of a resource's wanted state, with the times of its arrival and its commit."""
+        self._detection_ms = 0
+        self._pauses: dict[NodeId, list[_Sample]] = defaultdict(list)
+        self._reported_ms: dict[NodeId, int] = {}
+        """When each node made its latest proposal that was committed."""
+
+    def committed(self, before: Config | None, proposal: Proposal, applied: Applied) -> None:
+        """Add the rows of a log entry to the table."""
+        if before is None:
+            return
+        at_ms, outages = WALL_START_MS + self._world.status.proposed_ms(proposal), applied.outages
+        self._reported_ms[proposal.proposer] = at_ms
+        if self._ledger is not None or at_ms != proposal.at_ms:
+            updates = [_shifted(update, at_ms - proposal.at_ms) for update in applied.updates]
+            earlier = replace(before, outages=self._ledger or before.outages)
+            self._ledger, outages, _ = record_outages(earlier, applied.config, replace(proposal, at_ms=at_ms), updates)
+        for outage in outages:
+            self.rows[outage.id] = outage
+            if outage.withdrawn:
+                del self.rows[outage.id]
+        for key in changed_keys(before.resources, applied.config.resources):
+            old, new = before.resources.get(key), applied.config.resources.get(key)
+            if old and (not new or (old.persistent_state, old.group) != (new.persistent_state, new.group)):
+                for group in {old.group, (new or old).group}:
+                    self._requests[group].append((key, at_ms, WALL_START_MS + self._world.now_ms))
+
+    def sample(self) -> None:
+        """Note what runs now."""
+        world = self._world
+        sample = _Sample(WALL_START_MS + world.now_ms, world.config, set(), set(), set(), self._has_fault())
+        self._samples.append(sample)
+        self._detection_ms = max(self._detection_ms, world.timing.down_after_ms())
+        for machine in world.nodes.values():
+            if machine.is_member:
+                sample.members.add(machine.id)
+            if machine.suspended:
+                self._pauses[machine.id].append(sample)
+                continue
+            if machine.id in self._pauses:
+                self._pause_ended(machine.id)
+            for monitor in machine.monitors.values():
+                if monitor.dead or machine.excused:
+                    sample.unknown |= monitor.running.keys()
+                elif monitor.running:
+                    sample.serving |= monitor.online() - monitor._broken - monitor._undoing
+                    sample.unknown |= monitor._undoing
+
+    def _pause_ended(self, node: NodeId) -> None:
+        """Level 4 has no report for a pause within the lease."""
+        pause, world = self._pauses.pop(node), self._world
+        timing = max((sample.config.timing for sample in (pause[0], pause[-1])), key=lambda timing: timing.lease_ms)
+        shortest_ms = PAUSE_MS_MIN + timing.heartbeat_interval_ms if world.level >= SERVING_LEVEL else timing.lease_ms
+        if pause[-1].at_ms - pause[0].at_ms <= shortest_ms:
+            _make_unknown(pause, node)
+
+    def service_ends(self, machine: Machine) -> None:
+        """Note the time before the end of a service in which faults have kept its reports from the log."""
+        from_ms = self._reported_ms.get(machine.id, 0) - WIDTH_MS
+        until_ms = WALL_START_MS + self._world.now_ms
+        unreported = takewhile(
+            lambda sample: sample.at_ms >= from_ms and (sample.has_fault or sample.at_ms >= until_ms - WIDTH_MS),
+            reversed(self._samples),
+        )
+        _make_unknown([sample for sample in unreported if machine.id in sample.members], machine.id)
+
+    def _has_fault(self) -> bool:
+        world, network, behaviour = self._world, self._world.network, self._world.behaviour
+        if world.leader is None or network.cut or network.closed or network.loss or network.late:
+            return True
+        if network.slow_ms or network.cut_streams or behaviour.stuck or behaviour.unkillable:
+            return True
+        return any(_is_impaired(machine, world.scheduler.now_us) for machine in world.nodes.values())
+
+    def check(self) -> None:
+        """Judge every group that has ever existed."""
+        by_group = defaultdict(list)
+        for row in self.rows.values():
+            by_group[row.subject].append(row)
+        for group, truth in self._truths().items():
+            rows = sorted(by_group[group], key=lambda row: row.began_ms)
+            self._check_truth(group, truth, rows)
+            for row in rows:
+                self._check_width(row)
+
+    def _truths(self) -> dict[GroupId, list[tuple[int, bool]]]:
+        """Return the times at which each group was down (True), or served or was not wanted (False).
+
+        A group is neither during a request that changes what is wanted, or while resources start for the first time.
+        """
+        truths: dict[GroupId, list[tuple[int, bool]]] = defaultdict(list)
+        served: dict[GroupId, set[ResourceId]] = defaultdict(set)
+        config, wanted_by_group, previous_ms = None, {}, 0
+        for sample in self._samples:
+            if sample.config is not config:
+                config, wanted_by_group = sample.config, _wanted_by_group(sample.config)
+            for group, wanted in wanted_by_group.items():
+                requests = self._requests.get(group, ())
+                changing = {
+                    key for key, from_ms, until_ms in requests if from_ms <= sample.at_ms and previous_ms <= until_ms
+                }
+                served[group] = (served[group] & wanted) - changing
+                if changing:
+                    continue
+                if wanted <= sample.serving:
+                    served[group] = wanted
+                    truths[group].append((sample.at_ms, False))
+                elif served[group] - sample.serving - sample.unknown:
+                    truths[group].append((sample.at_ms, True))
+            previous_ms = sample.at_ms
+        return truths
+
+    def _check_truth(self, group: GroupId, truth: list[tuple[int, bool]], rows: list[Outage]) -> None:
+        was_down = False
+        for at_ms, is_down in truth:
+            if is_down and not any(_may_be_down(row, at_ms) for row in rows):
+                raise Violation(RULE, f"group {group} was down at {at_ms - WALL_START_MS} ms; {_describe(rows, at_ms)}")
+            if not is_down and any(_is_certainly_down(row, at_ms) for row in rows):
+                raise Violation(
+                    RULE, f"group {group} was not down at {at_ms - WALL_START_MS} ms; {_describe(rows, at_ms)}"
+                )
+            self._world.checker.counts["outages"] += is_down and not was_down
+            was_down = is_down
+
+    def _check_width(self, row: Outage) -> None:
+        for from_ms, until_ms in _uncertain_parts(row, self._samples[-1].at_ms):
+            limit_ms = self._width_limit_ms(from_ms, until_ms)
+            if until_ms - from_ms > limit_ms:
+                what = f"group {row.subject} has a bound of {until_ms - from_ms} ms, and the limit is {limit_ms} ms"
+                raise Violation(RULE, f"{what}; {_describe([row], from_ms)}")
+
+    def _width_limit_ms(self, from_ms: int, until_ms: int) -> int:
+        """A fault adds its own length, the time to detect it, and the interval of the signs of life."""
+        first = bisect_left(self._samples, from_ms, key=lambda sample: sample.at_ms)
+        last = bisect_right(self._samples, until_ms + self._detection_ms, key=lambda sample: sample.at_ms)
+        faults = sum(sample.has_fault for sample in self._samples[first:last])
+        return WIDTH_MS + (faults * RESOLUTION_MS + self._detection_ms + SIGN_OF_LIFE_MS if faults else 0)
+
+
+def _make_unknown(samples: list[_Sample], node: NodeId) -> None:
+    for sample in samples:
+        for group in sample.config.groups_owned_by(node):
+            sample.unknown.update(resource.id for resource in sample.config.resources_of(group.id))
+
+
+def _is_impaired(machine: Machine, now_us: int) -> bool:
+    disk = machine.disk
+    if machine.wiped:
+        return False
+    if not (machine.awake and machine.is_member) or max(machine.stalled_until_us, disk.stalled_until_us) > now_us:
+        return True
+    return disk.full or any(monitor.frozen or monitor.dead or monitor.hangs for monitor in machine.monitors.values())
+
+
+def _shifted(update: object, by_ms: int):
+    return replace(update, began_ms=update.began_ms + by_ms) if isinstance(update, ReportNodeOutage) else update
+
+
+def _wanted_by_group(config: Config) -> dict[GroupId, set[ResourceId]]:
+    wanted: dict[GroupId, set[ResourceId]] = {key: set() for key, group in config.groups.items() if not group.parallel}
+    for resource in config.resources.values():
+        if resource.persistent_state and resource.group in wanted:
+            wanted[resource.group].add(resource.id)
+    return wanted
+
+
+def _may_be_down(row: Outage, at_ms: int) -> bool:
+    return row.earliest_ms - RESOLUTION_MS <= at_ms and (row.ended_ms is None or at_ms <= row.ended_ms + RESOLUTION_MS)
+
+
+def _is_certainly_down(row: Outage, at_ms: int) -> bool:
+    if not row.certain or at_ms <= row.latest_ms + RESOLUTION_MS:
+        return False
+    if any(from_ms - RESOLUTION_MS <= at_ms <= until_ms + RESOLUTION_MS for from_ms, until_ms in row.doubts):
+        return False
+    return row.earliest_end_ms is None or at_ms < row.earliest_end_ms - RESOLUTION_MS
+
+
+def _uncertain_parts(row: Outage, now_ms: int) -> Iterator[tuple[int, int]]:
+    yield row.earliest_ms, row.latest_ms if row.certain else row.ended_ms or now_ms
+    yield from row.doubts
+    if row.earliest_end_ms is not None and row.ended_ms is not None:
+        yield row.earliest_end_ms, row.ended_ms
+
+
+def _describe(rows: list[Outage], at_ms: int) -> str:
+    """Describe the rows before and after that time."""
+    position = sum(row.began_ms <= at_ms for row in rows)
+    descriptions = []
+    for row in rows[max(0, position - 1) : position + 1]:
+        times = row.earliest_ms, row.began_ms, row.latest_ms, row.earliest_end_ms, row.ended_ms
+        shown = [time_ms and time_ms - WALL_START_MS for time_ms in times]
+        doubts = [(from_ms - WALL_START_MS, until_ms - WALL_START_MS) for from_ms, until_ms in row.doubts]
+        descriptions.append(f"{shown} {doubts or ''} {row.cause}")
+    return f"recorded: {'; '.join(descriptions) or 'nothing'}"
