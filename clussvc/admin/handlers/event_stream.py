@@ -13,11 +13,13 @@ from typing import TYPE_CHECKING, Any
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler
 from clussvc.admin.handlers.dispatch import answers
+from clussvc.admin.handlers.support.missing_events import fetch_events
 from clussvc.admin.views import dto
 from clussvc.admin.visibility.limited import is_limited, unlimited, visible_events
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
 from clussvc.api.requests import encoded
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
+from clussvc.model.outages.availability import MissingPeriod
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 from clussvc.state.instances import resource_instances
 from clussvc.state.secret_events import redacted
@@ -62,8 +64,7 @@ class EventStreamHandler(Handler):
         return unlimited(self.access).history
 
     def _coverage(self, only: Selection, after: int) -> Coverage:
-        periods = missing_periods(self._cursors, only, after)
-        return {"missing": [*map(encoded, periods)], "notes": describe_periods(periods)} if periods else {}
+        return _coverage_of(missing_periods(self._cursors, only, after))
 
     def _with_members(self, only: Selection) -> Selection:
         """Extend a filter for a group to its resources and instances, and one for a resource to its instances."""
@@ -99,16 +100,40 @@ class EventStreamHandler(Handler):
         return found, read[-1].cursor if read else gap, not answers
 
     @answers(api.event_stream.newest)
-    def newest(self, limit: int, only: Selection = EVERYTHING) -> Events:
+    def newest(self, limit: int, only: Selection = EVERYTHING, other_nodes: bool = False) -> Events:
         if not 1 <= limit <= POLL_EVENTS_MAX:
             raise BadArgument("Request 1 to {limit} events.", limit=POLL_EVENTS_MAX)
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))
         last = shown or self._cursors(after=0, limit=1, only=Selection(newest=True))
+        periods = missing_periods(self._cursors, only, shown[0].cursor if len(shown) == limit else 0)
+        if other_nodes:
+            shown, periods = self._with_missing_events(shown, periods, self._with_members(only), limit)
         changed = next((each.cursor for each in shown if each.record.changes), 0)
         undos = Undos(self._cursors(after=changed, limit=POLL_EVENTS_MAX, only=UNDOS) if changed else [])
         events: list[EventRow] = [
             {**dto.event_of(each), "undone_by": undos.undone_by(each.cursor) if each.record.changes else 0}
             for each in shown
         ]
-        coverage = self._coverage(only, shown[0].cursor if len(shown) == limit else 0)
+        coverage = _coverage_of(periods, asked_others=other_nodes)
         return {"events": events, "cursor": last[-1].cursor if last else 0, **coverage}
+
+    def _with_missing_events(
+        self, local: list[HistoryEntry], periods: list[MissingPeriod], only: Selection, limit: int
+    ) -> tuple[list[HistoryEntry], list[MissingPeriod]]:
+        """Return the newest events including those of other nodes, and the periods that are still missing."""
+        entries = {entry.cursor: entry for entry in local}
+        still_missing: list[MissingPeriod] = []
+        for period in reversed(periods):
+            fetched = fetch_events(self.access, period, only, limit)
+            entries |= {entry.cursor: entry for entry in fetched.entries}
+            if fetched.rest:
+                still_missing.insert(0, fetched.rest)
+        shown = [entries[cursor] for cursor in sorted(entries)[-limit:]]
+        start = shown[0].cursor if len(shown) == limit else 0
+        return shown, [period for period in still_missing if period.before > start]
+
+
+def _coverage_of(periods: list[MissingPeriod], *, asked_others: bool = False) -> Coverage:
+    if not periods:
+        return {}
+    return {"missing": [*map(encoded, periods)], "notes": describe_periods(periods, asked_others=asked_others)}

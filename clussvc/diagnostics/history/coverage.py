@@ -50,12 +50,14 @@ def _ends(read: ReadEvents, after: int, since_ms: int) -> Iterator[HistoryEntry]
     yield from read(after=after, limit=GAPS_MAX, only=Selection(names=(GAP,), since_ms=since_ms))
 
 
-def describe_periods(periods: Sequence[MissingPeriod]) -> list[str]:
+def describe_periods(periods: Sequence[MissingPeriod], *, asked_others: bool = False) -> list[str]:
     """Return one note about the missing periods, if there are any."""
     if not periods:
         return []
     times = " and ".join(map(_describe_period, periods))
-    return [f"This node's event history lacks events {times}. Ask another node, which may still have them."]
+    if asked_others:
+        return [f"This node's event history lacks events {times}, and the other nodes did not supply them."]
+    return [f"This node's event history lacks events {times}. 'cluster events list' asks the other nodes for them."]
 
 
 def _describe_period(period: MissingPeriod) -> str:

@@ -49,6 +49,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
+from clussvc.admin.handlers.support import missing_events
 from clussvc.admin.handlers.support.node_questions import DISK_CHECK_TOPIC, JOB_TOPIC
 from clussvc.api.engine.typed_state import from_json
 from clussvc.api.requests import plain
@@ -219,6 +220,7 @@ class NodeQueries:
             "log": self._log,
             RESOURCE_LOG_TOPIC: self._resource_log,
             "history": self._history,
+            missing_events.TOPIC: lambda question: missing_events.answer_missing_events(self._access, question),
         }
         is_masked_later = False
         if self._slots.acquire(timeout=5):

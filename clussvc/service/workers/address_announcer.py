@@ -115,11 +115,11 @@ class AddressAnnouncer:
         if self._answers.get(node) != answer:
             self._answers[node] = answer
             if answer:
-                message = "Another node has refused this node's changed addresses."
-                log.warning("whereabouts.refused", message=message, by=int(node), because=answer)
+                sentence = "Another node has refused this node's changed addresses."
+                log.warning("whereabouts.refused", message=sentence, by=int(node), because=answer)
             else:
-                message = "Another node has accepted this node's changed addresses."
-                log.info("whereabouts.told", message=message, to=int(node), addresses=self._endpoint.addresses)
+                sentence = "Another node has accepted this node's changed addresses."
+                log.info("whereabouts.told", message=sentence, to=int(node), addresses=self._endpoint.addresses)
 
 
 def handle_announcement(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import io
 import itertools
@@ -11,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
-from clussvc.admin.client import POLL_EVENTS_MAX, at_level
+from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused, at_level
 from clussvc.model.properties.common import in_difference
 from clussvc.model.records import LEVELS, Selection
 from clussvc.plugin.commands.declaration import flag, option, query, together
@@ -96,6 +97,9 @@ def _read(session: Session, limit: int, after: int | None, only: Mapping[str, An
         return page
     requested = min(limit + 1, POLL_EVENTS_MAX)
     answer = _newest(session, requested, Selection(**only))
+    if answer.get("missing"):
+        with contextlib.suppress(CommandRefused):  # The answer then names the missing periods.
+            answer = session.call(api.event_stream.newest(requested, only=Selection(**only), other_nodes=True))
     if len(answer["events"]) == requested:
         remedy = f"Raise it, up to --limit={POLL_EVENTS_MAX}, or read from the oldest with --after=0."
         session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.handlers.support import missing_events
 from clussvc.model.records import GAP, HistoryEntry, Record
 from tests.cli.syntax.test_linux_style import access, run
 
@@ -35,13 +36,20 @@ def cluster(run):
     return checked
 
 
+@pytest.fixture
+def removed():
+    """The events that the node has lost."""
+    return []
+
+
 @pytest.fixture(params=["overflow", "gap", "added later"])
-def lost(request, cluster, access):
+def lost(request, cluster, access, removed):
     """Make a change that the node lacks, and return the number of its event."""
     history = access._history
     known = len(history)
     cluster("group GONE /create", "group GONE /delete", "res APP /prop RestartAction=0")
     last = history[-1]
+    removed += history
     del history[known if request.param == "gap" else 0 :]
     if request.param != "overflow":
         gap = Record(name=GAP, message="", kind="cluster", object="")
@@ -91,3 +99,41 @@ def test_a_filtered_search_continues_after_the_missing_events(cluster, lost):
 def test_a_change_stays_with_the_group_that_had_the_resource(cluster, removal):
     cluster("group create OTHER", "resource set APP RestartAction=0 --reason CHG-9", removal)
     assert "CHG-9" in cluster("explain WEB --changes")
+
+
+@pytest.fixture
+def peer(access, lost, removed, monkeypatch):
+    """Let another node answer, and return its history, which is complete."""
+    history = [*removed, *(entry for entry in access._history if entry.cursor > lost and entry.record.name != GAP)]
+    inquire = access.inquire
+
+    def with_peer(question, nodes=()):
+        if question["topic"] != missing_events.TOPIC:
+            return inquire(question, nodes)
+        replies = {"NODE1": missing_events.answer_missing_events(access, question), "NODE3": {"silent": "it is down"}}
+        with monkeypatch.context() as patch:
+            patch.setattr(access, "_history", history)
+            return {**replies, "NODE2": missing_events.answer_missing_events(access, question)}
+
+    monkeypatch.setattr(access, "inquire", with_peer)
+    return history
+
+
+@pytest.mark.parametrize("page", [2, 200])
+def test_the_list_has_the_events_of_another_node(cluster, peer, monkeypatch, page):
+    monkeypatch.setattr(missing_events, "PAGE", page)
+
+    answer = json.loads(cluster("events list --output json"))
+
+    assert [entry.cursor for entry in peer] == [row["cursor"] for row in answer["events"] if row["name"] != GAP]
+    assert "missing" not in answer
+    assert "GONE" in cluster("events list --object GONE")
+
+
+def test_what_the_other_node_lacks_too_is_still_named(run, peer, lost):
+    del peer[: [entry.cursor for entry in peer].index(lost)]
+
+    answer = json.loads(run("events list --output json").stdout)
+
+    assert lost in [row["cursor"] for row in answer["events"]]
+    assert [lost] == [period["before"] for period in answer["missing"]]
