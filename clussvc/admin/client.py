@@ -47,7 +47,7 @@ from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
 from clussvc.api.requests import WORDS, Change, Query, QueryType, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.api.support.sizes import check_request
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import severities_from
 from clussvc.model.reports import Report, outcome_unknown
@@ -196,7 +196,7 @@ def _read_endpoints(path: Path) -> list[tuple[str, int]]:
     except NotUtf8 as problem:
         raise ClusterError("no-certificate", f"{problem}.") from problem
     except (OSError, ValueError) as problem:
-        raise ClusterError("no-certificate", f"{path} cannot be read: {problem}.") from problem
+        raise ClusterError("no-certificate", f"{path} cannot be read: {error_text(problem)}.") from problem
     found = [target.rpartition(":") for target in targets if target]
     if not found:
         raise ClusterError("no-certificate", f"{path} lists no nodes; write one HOST:PORT per line.")

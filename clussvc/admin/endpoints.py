@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
 from clussvc.admin.transport import ProxyChannel, RpcChannel
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.messages import Message, Suggestion
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ class TlsEndpoint:
                     "The certificate in {directory} cannot be used ({problem}). Run '{command}' on a node to create a"
                     " new one.",
                     directory=self.directory,
-                    problem=problem,
+                    problem=error_text(problem),
                     command=Suggestion("certificate create"),
                 ),
             ) from problem
@@ -111,12 +111,14 @@ class TlsEndpoint:
             _set_options(plain)
             self.peer_address = plain.getpeername()[0]
         except OSError as problem:
-            raise ClusterError("cannot-connect", f"{where} does not answer: {problem}.", retryable=True) from problem
+            raise ClusterError(
+                "cannot-connect", f"{where} does not answer: {error_text(problem)}.", retryable=True
+            ) from problem
         try:
             wrapped = context.wrap_socket(plain)
         except OSError as problem:
             plain.close()
-            message = f"{where} could not be verified as a node of the cluster: {problem}."
+            message = f"{where} could not be verified as a node of the cluster: {error_text(problem)}."
             raise ClusterError("cannot-connect", message, remote=True) from problem
         uris = subject_uris(wrapped.getpeercert())
         if not any(uri.startswith("clussvc://") and uri.split("/")[3:4] == ["node"] for uri in uris):

@@ -17,6 +17,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from clussvc.model.errors import error_text
 from clussvc.system.files import replace_file
 
 CERTIFICATE: Final = "certificate.pem"
@@ -67,8 +68,8 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
         if not timedelta() < left < WARN_BELOW:  # After the expiry, the refusal of the command has the remedy.
             return ""
         return (
-            f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed ({problem}). Run "
-            "'cluster certificate create' on a node to create a new one."
+            f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed "
+            f"({error_text(problem)}). Run 'cluster certificate create' on a node to create a new one."
         )
 
 

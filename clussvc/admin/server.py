@@ -46,7 +46,7 @@ from clussvc.admin.serving.pyro_daemon import ConnectionDaemon
 from clussvc.admin.serving.tls_port import TlsSettings, context_with_names, listen_tcp, mutual_context
 from clussvc.admin.serving.unix_socket import listen_unix
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
 from clussvc.system.net import rtnetlink
 
@@ -112,7 +112,7 @@ class AdminServer:
                 try:
                     step()
                 except (ClusterError, OSError) as problem:
-                    problems.append(str(problem))
+                    problems.append(error_text(problem))
             if problems and problems != reported:
                 log.warning("admin.listen-failed: %s", "; ".join(problems))
             reported = problems

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Protocol
 
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
+from clussvc.model.errors import error_text
 
 _HEADER: Final = struct.Struct("!6sBBHHII18x2s")
 """Tag and version, message type, serializer, flags, sequence number, data length, annotations length, magic."""
@@ -123,7 +124,7 @@ class PlainChannel:
             _require_size(annotations + size)
             answer = json.loads(self._read(annotations + size)[annotations:])
         except (OSError, ValueError) as problem:
-            raise ChannelLost(str(problem)) from problem
+            raise ChannelLost(error_text(problem)) from problem
         if flags & _EXCEPTION:
             raise CallRejected(" ".join(map(str, answer["args"])))
         return answer

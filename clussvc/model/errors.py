@@ -34,3 +34,25 @@ class ClusterError(Exception):
 
 class ProgramCrashed(ClusterError):
     """A program that another supervisor runs has ended by its own fault, which counts towards a crash loop."""
+
+
+def error_text(error: BaseException) -> str:
+    """Return what an expected exception says, without an error number or a code."""
+    if isinstance(error, ClusterError):
+        return error.message
+    if not isinstance(error, OSError) or not error.strerror:
+        return str(error)
+    paths = " -> ".join(f"'{path}'" for path in (error.filename, error.filename2) if path is not None)
+    return f"{error.strerror}: {paths}" if paths else str(error.strerror)
+
+
+def is_expected(error: object) -> bool:
+    """Return whether an exception reports a failure of the outside world, so that its class would explain nothing."""
+    if isinstance(error, TimeoutError | ConnectionError):
+        return bool(str(error))
+    return isinstance(error, ClusterError) or (isinstance(error, OSError) and bool(error.strerror))
+
+
+def exception_text(error: BaseException) -> str:
+    """Return what any exception says, with its class if it may be a bug."""
+    return error_text(error) if is_expected(error) else f"{type(error).__name__}: {error}"

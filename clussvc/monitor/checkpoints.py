@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
@@ -75,7 +75,9 @@ class CheckpointManager:
                 content = json.dumps(with_entry(restored, each.id, stamp, in_use=self._specs)).encode()
                 write_atomically(self._restored_file, content, mode=0o600)
             except (OSError, ClusterError) as error:
-                raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
+                raise ClusterError(
+                    "checkpoint-not-restored", f"{each.path} was not restored: {error_text(error)}"
+                ) from error
 
     def _restore(self, slot: ResourceSlot, checkpoint: CheckpointSpec) -> None:
         path, value = GuardedPath(checkpoint.path), self._decode(checkpoint)
@@ -151,7 +153,7 @@ class CheckpointManager:
                 if error.filename == each.path:
                     self._warn(slot, f"missing {each.id}", f"{each.path} is not saved: it does not exist")
             except (OSError, ClusterError) as error:
-                self._warn_unsaved(slot, each, str(error))
+                self._warn_unsaved(slot, each, error_text(error))
         current = {key for each in slot.spec.checkpoints for key in (each.id, f"missing {each.id}")}
         self._clear(slot, self._warned.get(resource, set()) - current)
 

@@ -20,7 +20,7 @@ from typing import Any, Final, NoReturn
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
 from clussvc.migrations.sentences.translation import as_of_level_4
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.facts.texts import facts_of
 from clussvc.model.ports.clock import Clock
 from clussvc.model.states import NodePhase
@@ -126,7 +126,7 @@ class HotRestart:
             try:
                 result = subprocess.run([*_program(), "handover"], capture_output=True, timeout=PROBE_TIMEOUT_S)
             except (OSError, subprocess.SubprocessError) as error:
-                return f"the installed program does not start ({error})"
+                return f"the installed program does not start ({error_text(error)})"
             if result.returncode:
                 reason = result.stderr.decode(errors="replace").strip().rpartition("\n")[2]
                 return f"the installed program cannot take over ({reason or f'exit status {result.returncode}'})"

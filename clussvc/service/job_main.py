@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final, TextIO
 
 from clussvc.admin.packages.discovery import broken
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text, exception_text
 from clussvc.plugin.jobs import find_job
 from clussvc.resources.manifests import PACKAGES
 from clussvc.system import masking
@@ -39,10 +39,10 @@ def main(word: str) -> None:
     except ClusterError as error:
         _write(path, {"error": error.message, "code": error.code})
     except OSError as error:
-        _write(path, {"error": str(error), "code": "failed"})
+        _write(path, {"error": error_text(error), "code": "failed"})
     except (Exception, SystemExit) as error:  # noqa: BLE001 -- the command must learn that the job has ended
         traceback.print_exc()
-        _write(path, {"error": f"{type(error).__name__}: {error}", "code": "internal-error"})
+        _write(path, {"error": exception_text(error), "code": "internal-error"})
 
 
 def _run(word: str, request: Mapping[str, Any], path: Path) -> Any:

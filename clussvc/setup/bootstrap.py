@@ -42,7 +42,7 @@ from clussvc.consensus.transport.join_token import parse_token
 from clussvc.consensus.transport.key_ring import HISTORY_FILES
 from clussvc.consensus.transport.request import request_join
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import GroupId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -279,8 +279,8 @@ def read_bootstrap(file: NodeConfig) -> Bootstrap:
     except (OSError, ValueError, KeyError, TypeError, IndexError) as error:
         raise ClusterError(
             "birth-damaged",
-            f"{path} is missing or damaged ({error}); restore it from a backup, or evict the node from another one "
-            f"('cluster node evict {file.node}'), clean it up ('cluster node force-cleanup"
+            f"{path} is missing or damaged ({error_text(error)}); restore it from a backup, or evict the node "
+            f"from another one ('cluster node evict {file.node}'), clean it up ('cluster node force-cleanup"
             f" {file.node}'), and join again",
         ) from error
 

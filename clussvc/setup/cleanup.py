@@ -32,7 +32,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
 from clussvc.setup.bootstrap import read_bootstrap, read_database, service_lock
 from clussvc.setup.clone_check import CLONE_NAME
@@ -148,8 +148,8 @@ def _read_mark(mark: Path) -> _Plan:
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise ClusterError(
             "data-unknown",
-            f"the cleanup marker {mark} cannot be read ({error}). Remove it, and repeat this with the node's data "
-            f"directory: clussvc forcecleanup --data {DEFAULT_DATA}",
+            f"the cleanup marker {mark} cannot be read ({error_text(error)}). Remove it, and repeat this with the "
+            f"node's data directory: clussvc forcecleanup --data {DEFAULT_DATA}",
         ) from error
 
 

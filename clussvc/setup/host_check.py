@@ -13,6 +13,7 @@ from clussvc.diagnostics.validate.host.network import firewall_findings
 from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.model.config import Config
+from clussvc.model.errors import exception_text
 from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Level
 from clussvc.monitor.fencing.self_fence import parse_methods
@@ -86,4 +87,4 @@ def _reply(needs: Needs, rules: Mapping[str, str]) -> dict[str, Any]:
         facts = replace(facts, confinement=replace(facts.confinement, missing_rules=rules))
         return {"host_findings": [*map(finding_row, machine_report(facts, needs))]}
     except Exception as error:  # noqa: BLE001 -- unexpected output of a tool must not prevent creating a cluster
-        return {"silent": f"its configuration cannot be evaluated ({type(error).__name__}: {error})"}
+        return {"silent": f"its configuration cannot be evaluated ({exception_text(error)})"}

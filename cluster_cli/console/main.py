@@ -22,7 +22,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.commands.session import CommandFailed
 from clussvc.system.http_server import HttpServer, Limits, Request, Response
 from clussvc.system.net.freebind import listen_early
@@ -98,7 +98,7 @@ class Console:
             try:
                 self._floating[address] = self._serve(listen_early(address, self.port, BACKLOG))
             except OSError as error:
-                problems.append(f"The console cannot listen at the cluster address {address}: {error}.")
+                problems.append(f"The console cannot listen at the cluster address {address}: {error_text(error)}.")
         return problems
 
     def close(self) -> None:
@@ -282,7 +282,7 @@ def main() -> None:
         console = Console(settings)
     except (OSError, ValueError, OverflowError, ClusterError) as error:
         print(
-            json.dumps({"error": f"{error}; see the properties ConsolePort and ConsoleCertificate"}),
+            json.dumps({"error": f"{error_text(error)}; see the properties ConsolePort and ConsoleCertificate"}),
             file=replies,
             flush=True,
         )

@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from clussvc.model.errors import error_text
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.session import CommandFailed
 
@@ -74,7 +75,7 @@ def _started(host: str, args: tuple[str, ...]) -> Iterator[subprocess.Popen[str]
             errors="replace",
         )
     except (OSError, ValueError) as error:
-        raise _failed(host, f"ssh cannot be run ({error}); install it, or set CLUSSVC_SSH") from error
+        raise _failed(host, f"ssh cannot be run ({error_text(error)}); install it, or set CLUSSVC_SSH") from error
     limit = threading.Timer(TIMEOUT_S, process.kill)
     limit.start()
     try:

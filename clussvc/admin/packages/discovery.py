@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc import api
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import DECLARED, MODULES, Declaration
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -129,7 +129,7 @@ def _manifest(word: str, package: str, taken_objects: Collection[str], api_versi
         content = tomllib.loads((directory / "manifest.toml").read_text(encoding="utf-8"))
         _check(content, taken_objects, api_version)
     except (OSError, ValueError, ImportError) as error:
-        return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error}")
+        return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error_text(error)}")
     summary = " ".join("".join(filter(str.isprintable, part)) for part in content["help"].split())
     manifest = Manifest(word, package, summary, tuple(content["types"]), content.get("object", ""), str(directory))
     if "read_only_jobs" in content:

@@ -24,6 +24,7 @@ from clussvc.admin.packages.discovery import broken
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import jobs_of
 from clussvc.api.engine.cluster import Cancelled, Interrupted
+from clussvc.model.errors import error_text, exception_text
 from clussvc.system import masking
 from clussvc.system.thread_tracer import ThreadTracer
 
@@ -152,7 +153,7 @@ def run_trial(program: str, subject: str) -> str:
     except subprocess.TimeoutExpired:
         return f"it took longer than {IMPORT_LIMIT_S:g} s to load"
     except OSError as error:
-        return str(error)
+        return error_text(error)
     if trial.returncode == 0 and trial.stdout.endswith(subject):
         return ""
     output = trial.stderr.strip()
@@ -168,7 +169,7 @@ def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
             importlib.invalidate_caches()
             return importlib.import_module(module)
         except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
-            problem = f"{type(error).__name__}: {error}"
+            problem = exception_text(error)
     raise broken(manifest, f"cannot import {module}: {problem}")
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from clussvc.admin.serving.listener import BACKLOG
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.net.freebind import listen_early
 from clussvc.system.tls import load_keys, named_context, server_context
 
@@ -40,7 +40,7 @@ def mutual_context(tls: TlsSettings) -> ssl.SSLContext:
         raise ClusterError(
             "admin-certificate",
             f"the certificates for remote administration cannot be used ({tls.certificate}, {tls.key},"
-            f" {tls.authority}): {problem}; join the node again or restore these files",
+            f" {tls.authority}): {error_text(problem)}; join the node again or restore these files",
         ) from problem
     return context
 
@@ -70,5 +70,6 @@ def listen_tcp(tls: TlsSettings) -> socket.socket:
     except OSError as problem:
         raise ClusterError(
             "admin-listen",
-            f"remote administration cannot listen on {tls.host}:{tls.port}: {problem}; choose another admin_port",
+            f"remote administration cannot listen on {tls.host}:{tls.port}: {error_text(problem)}; "
+            "choose another admin_port",
         ) from problem

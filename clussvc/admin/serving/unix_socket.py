@@ -11,7 +11,7 @@ from pathlib import Path
 from clussvc.admin.roles import operators_gid
 from clussvc.admin.serving.listener import BACKLOG, HANDSHAKE_S
 from clussvc.admin.wire import DEFAULT_SOCKET
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 
 UNIX_PATH_BYTES_MAX = 107
 """The kernel's limit on the path of a Unix socket."""
@@ -34,7 +34,8 @@ def listen_unix(path: Path) -> socket.socket:
     except OSError as problem:
         listening.close()
         raise ClusterError(
-            "admin-listen", f"the administration socket {path} cannot be created: {problem}; check its directory"
+            "admin-listen",
+            f"the administration socket {path} cannot be created: {error_text(problem)}; check its directory",
         ) from problem
     except BaseException:
         listening.close()

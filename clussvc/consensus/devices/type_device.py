@@ -39,7 +39,7 @@ from clussvc.consensus.devices.type_protocol import (
     TypeUrl,
     WriteAt,
 )
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.system.framing import FrameTooLongError, read_frame
@@ -156,7 +156,7 @@ class TypeProcess:
             )
         except OSError as error:
             ours.close()
-            raise self._lost(f"its process cannot be started: {error}") from error
+            raise self._lost(f"its process cannot be started: {error_text(error)}") from error
         finally:
             theirs.close()
         ours.setblocking(False)
@@ -187,7 +187,7 @@ class TypeProcess:
                         raise _ProtocolError(f"it replied to request {message.number} instead of {request.number}")
         except (_ProtocolError, FrameTooLongError, OSError, msgspec.MsgspecError) as error:
             self.kill()
-            raise self._lost(str(error) or type(error).__name__) from error
+            raise self._lost(error_text(error) or type(error).__name__) from error
         code = message.code if message.code in _CODES else "device-lost"
         raise ClusterError(code, f"quorum {self.url}: {message.text[: type_protocol.TEXT_MAX]}")
 

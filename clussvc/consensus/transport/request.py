@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from clussvc.consensus.transport.authority import NodeIdentity, fingerprint, identity_of, only_certificate
 from clussvc.consensus.transport.wire import FRAME_BYTES_MAX, FrameDecoder, FrameKind, encode_frame
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system import tls
 
 HANDSHAKE_TIMEOUT_S = 5.0
@@ -43,7 +43,7 @@ def request_join(
             authority = _fetch_authority(address, port)
         except (OSError, ssl.SSLError, ClusterError) as error:
             # Something else may be listening there now. Nothing secret has been sent.
-            failures.append(f"{address}:{port} ({error})")
+            failures.append(f"{address}:{port} ({error_text(error)})")
             continue
         if fingerprint(authority) != authority_sha256:
             # The authority may have been renewed since the token was made. Another member may still have the old one.
@@ -52,7 +52,7 @@ def request_join(
         try:
             return _send_join_request(address, port, authority, check_member, request), authority
         except (OSError, ssl.SSLError) as error:
-            failures.append(f"{address}:{port} ({error})")
+            failures.append(f"{address}:{port} ({error_text(error)})")
     if others:
         raise ClusterError(
             "join-untrusted",

@@ -17,6 +17,7 @@ from typing import Final
 
 import msgspec
 
+from clussvc.model.errors import error_text
 from clussvc.model.messages import encodable
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
@@ -111,7 +112,7 @@ class DataVolume:
                 replace_file(self._record, msgspec.json.encode(present, enc_hook=encodable), mode=0o600, durable=True)
             rebuild_mark(self._directory).unlink(missing_ok=True)
         except OSError as error:
-            self._handle.log_warning(f"the volume of its data was not recorded: {error}")
+            self._handle.log_warning(f"the volume of its data was not recorded: {error_text(error)}")
         path = os.path.realpath(self._directory)
         threading.Thread(target=self._run, args=(path, _mount_id(path)), name="data volume", daemon=True).start()
 

@@ -25,6 +25,7 @@ from clussvc import api
 from clussvc.admin.packages.discovery import Packages, directory_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
+from clussvc.model.errors import error_text
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
@@ -352,7 +353,7 @@ def _read(path: Path, paths: Mapping[str, Path]) -> Template:
         raise CommandFailed(Win32.INVALID_FUNCTION, f"{error}.", "bad-template") from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
         raise CommandFailed(
-            Win32.INVALID_FUNCTION, f"The template {path} cannot be used: {error}.", "bad-template"
+            Win32.INVALID_FUNCTION, f"The template {path} cannot be used: {error_text(error)}.", "bad-template"
         ) from error
     return template
 

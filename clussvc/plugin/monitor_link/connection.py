@@ -29,7 +29,7 @@ from typing import Final
 import structlog
 
 from clussvc.groups.resources.monitor_session import ResourcesReleased
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     DeadmanFired,
@@ -269,7 +269,7 @@ class _MonitorProcess:
             self._connection.close()
             os.close(self._lease_memory)
             raise ClusterError(
-                "monitor-start-failed", f"the resource monitor {command[0]!r} cannot be started: {error}"
+                "monitor-start-failed", f"the resource monitor {command[0]!r} cannot be started: {error_text(error)}"
             ) from error
 
     def descriptors(self) -> MonitorDescriptors | None:

@@ -25,7 +25,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecord, PrimaryView
@@ -237,7 +237,7 @@ class Leadership(ResourceType):
         try:
             return replica.replication_position()
         except (ClusterError, OSError) as error:
-            self.resource.log_warning(f"the position of the primary is unknown: {error}")
+            self.resource.log_warning(f"the position of the primary is unknown: {error_text(error)}")
             return ""
 
     def terminate(self) -> None:

@@ -19,7 +19,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.packages.import_paths import find_package
 from clussvc.model.aliases import resolve_alias
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, exception_text
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, declaration_problem
 from clussvc.plugin import API_VERSION
 from clussvc.plugin.types.base import Resource, ResourceType
@@ -195,4 +195,4 @@ def _checked(name: str, found: object) -> type[ResourceType]:
 
 
 def _broken(name: str, error: BaseException) -> BrokenType:
-    return BrokenType(name, f"cannot be loaded: {type(error).__name__}: {error}")
+    return BrokenType(name, f"cannot be loaded: {exception_text(error)}")

@@ -1,6 +1,6 @@
 """What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text, exception_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
@@ -73,6 +73,8 @@ __all__ = [
     "Violation",
     "advice",
     "command",
+    "error_text",
+    "exception_text",
     "missing",
     "package_hint",
     "text_property",

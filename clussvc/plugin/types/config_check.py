@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from clussvc.model.aliases import resolve_alias
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, exception_text
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark
 from clussvc.model.resources.traits import DISK_KIND
@@ -230,7 +230,7 @@ def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float | None = 
         found = [error.message]
     except Exception as error:
         # A defect in a checker must not keep an administrator from changing the configuration.
-        raise ClusterError(CANNOT_CHECK, f"the checker failed: {type(error).__name__}: {error}") from error
+        raise ClusterError(CANNOT_CHECK, f"the checker failed: {exception_text(error)}") from error
     problems = [found] if isinstance(found, str) else list(found or ())
     lines = [" ".join(str(problem).split()) for problem in problems[:PROBLEMS_MAX] if problem]
     return tuple(masking.head(line, PROBLEM_LENGTH_MAX) for line in lines)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.sdk.sockets.service_client import DEFERRED_DIRECTORY, INVALID, RETRY_S, SOCKET_NAME, TIMEOUT_S
 from clussvc.service.agents.attribute_writer import AttributeWriter
 from clussvc.service.agents.requests import AgentRequests
@@ -40,8 +40,8 @@ class AgentServer:
         try:
             self._listen()
         except OSError as error:
-            message = f"the socket {self._run / SOCKET_NAME} cannot be created: {error}; make its directory writable"
-            raise ClusterError("start-failed", message) from error
+            problem = f"the socket {self._run / SOCKET_NAME} cannot be created: {error_text(error)}"
+            raise ClusterError("start-failed", f"{problem}; make its directory writable") from error
         threading.Thread(target=self._accept, name="agents", daemon=True).start()
 
     def stop(self) -> None:

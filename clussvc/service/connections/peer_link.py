@@ -13,7 +13,7 @@ from typing import Final, Protocol
 
 from clussvc.groups.connections.replication import ACCEPTED, Address, messages
 from clussvc.groups.connections.tracker import Offer
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 
 CHECK_S: Final = 3.0
 """The interval of empty messages, which detect a peer that has lost its copy."""
@@ -88,7 +88,7 @@ class PeerLink:
                     reason = "its configuration has another owner for the address"
         except (OSError, ClusterError) as error:
             self._disconnect()
-            return str(error)
+            return error_text(error)
         return reason
 
     def _send(self, address: Address, offer: Offer) -> bool:

@@ -21,6 +21,7 @@ from clussvc.groups.connections.table import BUCKETS, ENTRY_BYTES, Table
 from clussvc.groups.connections.tracker import CONNECTIONS_MAX, EARLY_ROUNDS, Offer, Tracker
 from clussvc.groups.tracked_addresses import tracked_addresses
 from clussvc.model.config import Config
+from clussvc.model.errors import error_text
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
 from clussvc.model.resources.connection_counts import ConnectionCounts
@@ -215,7 +216,8 @@ class ConnectionResetter:
                 entries[local].append(entry)
             interfaces = {each.address: each.index for each in rtnetlink.own_addresses()}
         except OSError as error:
-            problem = f"its connections cannot be listed ({error}); the kernel needs the modules inet_diag and tcp_diag"
+            remedy = "the kernel needs the modules inet_diag and tcp_diag"
+            problem = f"its connections cannot be listed ({error_text(error)}); {remedy}"
             for each in scanned.values():
                 each.interface, each.sending = 0, None
                 _set_problem(each, "scan", problem)

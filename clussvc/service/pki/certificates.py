@@ -22,7 +22,7 @@ from typing import Final
 import structlog
 
 from clussvc.consensus.transport.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.service.pki.console_certificate import console_certificate_problem
 from clussvc.system.files import write_atomically
 
@@ -101,7 +101,7 @@ class CertificateManager:
                 if self._renew_own() or changed:
                     self._use(self.authority)
         except (ClusterError, OSError) as error:
-            problem = str(error)
+            problem = error_text(error)
             log.warning("certificate.not-renewed", because=problem)
         for whose, end in self.expiry_dates().items():
             if end - today() < WARN_BELOW:
@@ -126,7 +126,7 @@ class CertificateManager:
                 self.poll(datetime.datetime.now(datetime.UTC))
             except (ClusterError, OSError) as error:
                 # The files are unreadable at the moment; nothing depends on them before the next check.
-                log.warning("certificate.not-seen", because=str(error))
+                log.warning("certificate.not-seen", because=error_text(error))
             self._stopping.wait(POLL_S)
 
     def _update_authority(self, others: Iterable[bytes]) -> bool:

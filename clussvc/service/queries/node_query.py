@@ -61,7 +61,7 @@ from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
 from clussvc.migrations.sentences.resources import READINESS_PROBLEM
 from clussvc.migrations.sentences.translation import read_text
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text, exception_text
 from clussvc.model.facts.resources.details import Waiting
 from clussvc.model.facts.texts import facts_of, with_texts
 from clussvc.model.objects.nodes import Node
@@ -168,7 +168,7 @@ class NodeQueries:
         except (OSError, ValueError, ClusterError) as error:
             if was_stopped(node):
                 return {"silent": "its service is stopped"}
-            reason = f"it sends heartbeats, but does not answer on TCP port {node.port} ({error})"
+            reason = f"it sends heartbeats, but does not answer on TCP port {node.port} ({error_text(error)})"
             return {"silent": reason, "no_reply": isinstance(error, OSError)}
         least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
         # Report no offset if the clocks may agree, since one direction of the round trip may have been slower.
@@ -231,7 +231,7 @@ class NodeQueries:
             except ClusterError as error:
                 reply = {"silent": f"it cannot answer ({error.message})"}
             except Exception as error:  # noqa: BLE001 -- a query must not crash the service
-                reply = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
+                reply = {"silent": f"it cannot answer ({exception_text(error)})"}
             finally:
                 self._slots.release()
         quoting = reply.keys() & _QUOTING

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
@@ -361,7 +361,9 @@ class TypeInspector:
             reply = self._exchange(self._process, json.dumps(question).encode() + b"\n", limit_s or REPLY_TIMEOUT_S)
         except (OSError, ValueError) as error:
             self._close()
-            raise ClusterError("type-stuck", f"it does not respond on this node: {error}", retryable=True) from error
+            raise ClusterError(
+                "type-stuck", f"it does not respond on this node: {error_text(error)}", retryable=True
+            ) from error
         self._idle_timer = threading.Timer(IDLE_S, self._stop_process)
         self._idle_timer.daemon = True
         self._idle_timer.start()

@@ -14,7 +14,7 @@ import structlog
 
 from clussvc.groups import probing
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
@@ -164,6 +164,6 @@ class SecondCopyWatch:
             step()
             self._errors.pop(event, None)
         except (ClusterError, OSError) as error:
-            if self._errors.get(event) != str(error):
-                log.warning(event, because=str(error))
-            self._errors[event] = str(error)
+            if self._errors.get(event) != error_text(error):
+                log.warning(event, because=error_text(error))
+            self._errors[event] = error_text(error)

@@ -13,6 +13,7 @@ from clussvc.core.events import (
     MonitorReported,
 )
 from clussvc.migrations.sentences.translation import with_texts_read
+from clussvc.model.errors import error_text
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
 from clussvc.model.settings import Timing
 from clussvc.monitor.client.leftovers import release_leftovers
@@ -50,7 +51,9 @@ class Monitors:
         try:
             mark_dirty(self._node_config.run, action.monitor)
         except OSError as error:
-            self._handle_report(action.monitor, MonitorDied(why=f"its directory cannot be written: {error}"))
+            self._handle_report(
+                action.monitor, MonitorDied(why=f"its directory cannot be written: {error_text(error)}")
+            )
             return
         self.supervisor.start(action.monitor)
 

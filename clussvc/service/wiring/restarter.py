@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import structlog
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.monitor.client.supervisor import MonitorSupervisor
 from clussvc.service.hot_restart import Handover, HotRestart, hand_over
 from clussvc.service.runtime import Runtime, die
@@ -63,4 +63,4 @@ class Restarter:
             try:
                 hand_over(handover)
             except (OSError, ClusterError) as error:
-                die(f"the installed program cannot take over: {error}")
+                die(f"the installed program cannot take over: {error_text(error)}")

@@ -21,7 +21,7 @@ from clussvc.admin.checks.network.addresses import node_refusal
 from clussvc.consensus.transport.request import announce_addresses
 from clussvc.core.events import PeerMoved
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
 from clussvc.quorum.membership.peer_addresses import Endpoint, PeerAddresses
 from clussvc.state.apply.cluster import check_endpoints
@@ -111,7 +111,7 @@ class AddressAnnouncer:
                 answer = announce_addresses(int(node), address, port, self.tls, message).decode(errors="replace")
                 break
             except (OSError, ClusterError) as error:
-                answer = f"it does not accept address announcements ({error})"
+                answer = f"it does not accept address announcements ({error_text(error)})"
         if self._answers.get(node) != answer:
             self._answers[node] = answer
             if answer:

@@ -19,7 +19,7 @@ import structlog
 
 from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
 from clussvc.setup.node_config import NodeConfig
@@ -144,7 +144,7 @@ class ConsoleManager:
             line = process.stdout.readline() if select.select([process.stdout], [], [], REPLY_TIMEOUT_S)[0] else ""
             answer = json.loads(line or '{"error": "it does not answer"}')
         except (OSError, ValueError) as error:
-            answer = {"error": str(error)}
+            answer = {"error": error_text(error)}
         if "error" in answer:
             self._end_process()
             raise ClusterError("console-failed", f"The console cannot be served: {answer['error']}.")

@@ -14,7 +14,7 @@ import structlog
 
 from clussvc.consensus.disk.erasure import erase_released
 from clussvc.consensus.log_manager import LINGER_S
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.quorum import Quorum
 from clussvc.model.security.secrets import masked_text
 from clussvc.setup.bootstrap import quorum_from_json, quorum_to_json
@@ -63,7 +63,7 @@ class DiskEraser:
             try:
                 self.erase_due()
             except OSError as error:
-                log.warning("quorum.not_erased", because=str(error))
+                log.warning("quorum.not_erased", because=error_text(error))
 
     def erase_due(self) -> None:
         """Erase the disks that every node had left at the previous call too."""

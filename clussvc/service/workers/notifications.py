@@ -31,6 +31,7 @@ from clussvc.api.requests import encoded
 from clussvc.diagnostics.alerts.messages import Alert
 from clussvc.diagnostics.alerts.policy import is_about_unused_default_group
 from clussvc.model.config import Config
+from clussvc.model.errors import error_text
 from clussvc.model.facts.alerts import NotificationsLost, NotificationTest
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.security.redaction import without_secrets
@@ -219,7 +220,7 @@ def _deliver(config: Config, hook: str, entries: list[HistoryEntry], alert: Aler
                 os.killpg(process.pid, signal.SIGKILL)
                 return f"it did not finish within {DELIVERY_TIMEOUT_S:g} s", False
     except OSError as error:
-        return str(error), False
+        return error_text(error), False
     if not process.returncode:
         return "", True
     return stderr_text.strip() or "it was killed", process.returncode == PARTLY_DELIVERED

@@ -22,7 +22,7 @@ from clussvc.consensus.transport.wire import FrameKind
 from clussvc.groups.autonomy import permits
 from clussvc.groups.autonomy.permits import PeerAnswer, PeersConsulted, Permit
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.nodes import Node
 from clussvc.nlb.roster import Roster
@@ -215,5 +215,5 @@ def _read(path: Path) -> Permit | None:
     except FileNotFoundError:
         return Permit()
     except (OSError, ValueError, TypeError, AttributeError) as error:
-        log.warning("permit.unreadable", because=f"{path} cannot be read: {error}")
+        log.warning("permit.unreadable", because=f"{path} cannot be read: {error_text(error)}")
         return None

@@ -19,6 +19,7 @@ import structlog
 
 from clussvc.groups.preparations import resource_digest
 from clussvc.model.config import Config
+from clussvc.model.errors import error_text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.objects.resources import Resource
@@ -72,7 +73,7 @@ class Sweeper:
                 if next(rounds) % ROUNDS_PER_SWEEP == 0:
                     self.sweep()
             except OSError as error:
-                log.warning("sweep.failed", because=str(error))
+                log.warning("sweep.failed", because=error_text(error))
 
     def sweep_secrets(self) -> None:
         """Remove the secret files of deleted resources, and those that a stopped resource no longer declares."""
@@ -180,4 +181,4 @@ def _remove(path: Path) -> None:
     except IsADirectoryError:
         shutil.rmtree(path, ignore_errors=True)
     except OSError as error:
-        log.warning("sweep.failed", because=str(error))
+        log.warning("sweep.failed", because=error_text(error))

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
+from clussvc.model.errors import error_text
 from clussvc.system.net import rtnetlink
 
 _STACKED_KINDS: Final = ("vlan", "macvlan", "macvtap", "ipvlan")
@@ -37,7 +38,7 @@ def link_timer_facts(addresses: Iterable[str]) -> dict[str, Any]:
     try:
         return {"link_timers": [[asdict(timer) for timer in timers_below(address)] for address in addresses]}
     except (OSError, ValueError) as error:
-        return {"link_timers_error": str(error)}
+        return {"link_timers_error": error_text(error)}
 
 
 def timers_below(address: str) -> list[LinkTimer]:

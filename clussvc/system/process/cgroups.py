@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.process.procfs import cgroup_of, stat_fields
 from clussvc.system.process.tree import is_kernel_thread, started_at
 from clussvc.system.storage.mounts import mounts
@@ -247,7 +247,9 @@ def freezer_problem() -> str:
         trial = _trial_below(own_group())
         trial.make()
     except (ClusterError, OSError) as error:
-        return error.message if isinstance(error, ClusterError) else f"control groups cannot be used: {error}"
+        return (
+            error.message if isinstance(error, ClusterError) else f"control groups cannot be used: {error_text(error)}"
+        )
     can_freeze = trial.can_freeze()
     trial.remove()
     return "" if can_freeze else NO_FREEZER

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.files import read_or_empty
 from clussvc.system.process.cgroups import SERVICE_LEAF, ControlGroup, group_of_process, own_group
 from clussvc.system.storage.mounts import mounts
@@ -50,7 +50,7 @@ class Limits:
                 group = self._groups[controller] = self._make_group(controller)
                 write(group, limit)
             except OSError as error:
-                raise ClusterError("limit-not-enforced", _not_enforced(controller, str(error))) from error
+                raise ClusterError("limit-not-enforced", _not_enforced(controller, error_text(error))) from error
         self._earlier_kills += self.memory_kills()
 
     def _make_group(self, controller: str) -> Path:

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.user_input.text import read_text
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
@@ -143,7 +143,9 @@ def save_certificate(issued: Mapping[str, Any], given: str | None) -> Path:
     except (OSError, RuntimeError, ClusterError) as problem:
         where = given or "its directory"
         raise CommandFailed(
-            Win32.ACCESS_DENIED, f"The certificate could not be written to {where}: {problem}.", "cannot-write"
+            Win32.ACCESS_DENIED,
+            f"The certificate could not be written to {where}: {error_text(problem)}.",
+            "cannot-write",
         ) from problem
     return directory
 

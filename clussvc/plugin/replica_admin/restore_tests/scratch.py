@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.resources.data.restore_tests import Result
 from clussvc.plugin import masking
 from clussvc.plugin.jobs import Job
@@ -140,7 +140,7 @@ def _attempt(kind: type[RestoreTestable], test: RestoreTest) -> Result:
     except ClusterError as error:
         result = _unsuccessful(error.message, is_skipped=error.code in (SKIPPED, "disk-full"))
     except OSError as error:
-        result = _unsuccessful(str(error), is_skipped=error.errno in (errno.ENOSPC, errno.EDQUOT))
+        result = _unsuccessful(error_text(error), is_skipped=error.errno in (errno.ENOSPC, errno.EDQUOT))
     else:
         result = Result(outcome="passed", backup=str(restored.backup), reached_s=int(restored.reached_s))
     return replace(result, duration_ms=round(1000 * (time.monotonic() - began_s)))

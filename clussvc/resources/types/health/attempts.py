@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text, exception_text
 from clussvc.model.facts.resources.causes import CheckTimedOut
 from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.facts.serving import CheckFails
@@ -62,7 +62,7 @@ class Attempts:
                 self._socket.listen(self._answer)
                 self._has_listened = True
             except OSError as error:
-                self._resource.log_warning(f"a rollout cannot ask for its checks: {error}")
+                self._resource.log_warning(f"a rollout cannot ask for its checks: {error_text(error)}")
 
     def wake(self) -> None:
         """End the pauses. Each check makes its next attempt, or ends if its ``stopping`` is set."""
@@ -136,7 +136,7 @@ class Attempts:
         except ClusterError as error:
             return error.message
         except Exception as error:  # noqa: BLE001 -- a dead thread would leave the check passing for ever
-            return f"the check could not run: {type(error).__name__}: {error}"
+            return f"the check could not run: {exception_text(error)}"
         if check.values.get("Invert"):
             return "" if failure else "the check succeeded, and Invert is 1"
         return failure

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from concurrent.futures import wait
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.types.base import STILL_RUNNING
 from clussvc.resources.types.mirror.rules import Disk
 from clussvc.resources.types.mirror.status import read_state
@@ -49,7 +49,9 @@ def unmount(
         try:
             abandoned = abandoned or _abandon(device, on_detach)
         except (ClusterError, OSError) as error:
-            raise ClusterError(STILL_RUNNING, f"the writes to {device.path} cannot be ended: {error}") from error
+            raise ClusterError(
+                STILL_RUNNING, f"the writes to {device.path} cannot be ended: {error_text(error)}"
+            ) from error
         wait([done], RETRY_S)
     if abandoned and done.exception() is not None:
         release()  # Its users could not be killed while their writes were held.

@@ -16,7 +16,7 @@ import time
 from dataclasses import replace
 from typing import Final, Protocol
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.facts.replicas.mirrors import DiskUnusable, FullCopyNeeded
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
 from clussvc.plugin.types.base import Resource
@@ -224,7 +224,7 @@ class LocalMirror:
                     if not acted:
                         self._wait(news)
                 except (ClusterError, OSError) as error:
-                    text = error.message if isinstance(error, ClusterError) else str(error)
+                    text = error_text(error)
                     self._resource.raise_warning(STEP_WARNING, text)
                     time.sleep(RETRY_S)
         finally:
@@ -294,7 +294,7 @@ class LocalMirror:
         try:
             self._attach(as_blank=as_blank)
         except (ClusterError, OSError) as error:
-            self._resource.failed(error.message if isinstance(error, ClusterError) else str(error))
+            self._resource.failed(error_text(error))
             self._stopping = True
 
     def _apply_rate(self) -> bool:

@@ -11,7 +11,7 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
@@ -126,7 +126,7 @@ class MirrorReplica(ResourceType):
         try:
             mirror.start()
         except OSError as error:
-            raise ClusterError("bad-disk", f"{wanted.device.disk} cannot be used: {error}") from error
+            raise ClusterError("bad-disk", f"{wanted.device.disk} cannot be used: {error_text(error)}") from error
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply another disk, address, secret, timeout or rate. All but the rate interrupt the link."""

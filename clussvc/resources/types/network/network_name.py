@@ -21,7 +21,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
@@ -463,7 +463,9 @@ class NetworkName(ResourceType):
                     wanted, servers=servers, session=session, ttl_s=ttl_s, is_owner=self._may_update
                 )
         except OSError as error:
-            raise ClusterError("dns-failed", f"the files for a secure update cannot be written: {error}") from error
+            raise ClusterError(
+                "dns-failed", f"the files for a secure update cannot be written: {error_text(error)}"
+            ) from error
 
     def _configured_names(self) -> tuple[str, str]:
         return text_property(self.resource, "Name"), text_property(self.resource, "DnsSuffix")

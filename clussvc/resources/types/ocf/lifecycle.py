@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Notification, Role
 from clussvc.model.resources.ocf_agents import INFINITY, describe_score
@@ -330,7 +330,7 @@ class Lifecycle:
             if step == ("post", "promote"):
                 self._upstream = name
         except (ClusterError, OSError) as error:
-            self._resource.log_warning(f"the {'-'.join(step)} notification from {name} failed: {error}")
+            self._resource.log_warning(f"the {'-'.join(step)} notification from {name} failed: {error_text(error)}")
 
     def _lists(self, state: CloneState, sender: int, notification: Notification) -> dict[str, str]:
         return clones.notify_lists(self._actions.instance, self._resource.instances, state, sender, notification)

@@ -15,6 +15,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
+from clussvc.model.errors import error_text
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.plugin.sdk.paths import data_directory, require_root_only
 from clussvc.plugin.sdk.server import ServerType, Values, items
@@ -96,7 +97,7 @@ class DistributedTransactionCoordinator(ServerType):
         except OSError as error:
             problems.append(
                 "the PostgreSQL client library cannot be loaded: install the package "
-                f"{package_hint('libpq5')} ({error})"
+                f"{package_hint('libpq5')} ({error_text(error)})"
             )
         return problems
 

@@ -19,7 +19,7 @@ import secrets
 import socket
 from typing import Any, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.sdk.paths import private_run_directory
 from clussvc.plugin.sdk.server import with_port
 from clussvc.plugin.types.base import Resource
@@ -82,7 +82,9 @@ class QemuMigration:
         try:
             outcome = self._transfer(address, int(port), limit_ms)
         except OSError as error:
-            raise ClusterError("not-migrated", f"{with_port(address, port)} cannot be reached: {error}") from error
+            raise ClusterError(
+                "not-migrated", f"{with_port(address, port)} cannot be reached: {error_text(error)}"
+            ) from error
         if outcome["status"] != "completed":
             raise ClusterError("not-migrated", outcome.get("error-desc", "the destination QEMU did not accept it"))
         self._resource.properties[HANDSHAKE_PROPERTY] = f"sent {epoch} {key}"

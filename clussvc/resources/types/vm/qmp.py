@@ -7,7 +7,7 @@ import socket
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.files import short_path
 
 SOCKET: Final = "qmp.sock"
@@ -38,7 +38,7 @@ def qmp_command(directory: Path, command: str, *descriptors: int, **arguments: o
             while "id" not in (reply := json.loads(lines.readline(LINE_BYTES_MAX))):
                 pass
     except (OSError, ValueError) as error:
-        raise ClusterError("no-answer", f"QEMU does not answer: {error}") from error
+        raise ClusterError("no-answer", f"QEMU does not answer: {error_text(error)}") from error
     if "error" in reply:
         raise ClusterError("command-failed", f"QEMU refuses {command}: {reply['error']['desc']}")
     return reply["return"]

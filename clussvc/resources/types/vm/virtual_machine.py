@@ -20,7 +20,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.plugin.sdk.foreign_processes import having_open
@@ -271,7 +271,7 @@ class VirtualMachine(ServerType):
         try:
             return [disk.checked_target() for disk in disks]
         except OSError as error:
-            raise ClusterError("not-ready", f"Disks: {error}") from error
+            raise ClusterError("not-ready", f"Disks: {error_text(error)}") from error
 
     def _verify_images(self, pid: int, targets: Sequence[GuardedPath]) -> None:
         """Check what QEMU has opened as root, before the guest can reach it. Raises ClusterError."""
@@ -281,7 +281,7 @@ class VirtualMachine(ServerType):
                 qemu_disks.verify_image(pid, target, media[f"virtio{number}"]["image"])
         except OSError as error:
             self.resource.stop_processes(0)
-            raise ClusterError("unsafe-path", f"Disks: {error}") from error
+            raise ClusterError("unsafe-path", f"Disks: {error_text(error)}") from error
 
     def close(self) -> None:
         """Close the connection for QEMU's events."""

@@ -18,7 +18,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.groups.preparations import Preparation
 from clussvc.groups.providers import absent_paths, providers_of
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
 from clussvc.model.objects.resources import Resource
@@ -47,7 +47,7 @@ def answer_command(access: ClusterAccess, run: Path, payload: Mapping[str, Any])
                 job = _ordered_job(access.config(), question.start, access.node_id())
                 start(record, job, lease_s(access.config()))
             except (OSError, ClusterError) as error:
-                return CommandState(phase="failed", reason=f"could not start: {error}")
+                return CommandState(phase="failed", reason=f"could not start: {error_text(error)}")
         with _LOCK:
             if question.stop and record.is_running():
                 record.request_stop()

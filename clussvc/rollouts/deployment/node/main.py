@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.programs.hooks import CommandState
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command
 from clussvc.resources.types.application.preparation import PreparationRecords
@@ -132,7 +132,7 @@ def _start_errors() -> Iterator[None]:
     try:
         yield
     except (ClusterError, OSError, subprocess.TimeoutExpired) as error:
-        cause = masking.redactor().redact(error.message if isinstance(error, ClusterError) else str(error))
+        cause = masking.redactor().redact(error_text(error))
         raise Unsuccessful(CommandState(phase="failed", reason=f"could not run: {cause}")) from error
 
 

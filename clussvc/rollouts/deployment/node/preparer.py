@@ -13,7 +13,7 @@ import structlog
 
 from clussvc.groups.preparations import Preparation, all_preparations, with_upcoming
 from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
 from clussvc.model.operations import running
 from clussvc.state.constraints.dependencies import instances_or_self
@@ -74,7 +74,7 @@ class Preparer:
                 self.poll()
             except (OSError, ClusterError) as error:
                 message = "The prepare step of a deployment could not be run on this node, and is tried again."
-                log.warning("rehearsal.failed", message=message, because=str(error))
+                log.warning("rehearsal.failed", message=message, because=error_text(error))
                 self._stopping.wait(RETRY_S)
 
     def poll(self) -> None:

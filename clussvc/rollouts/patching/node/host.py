@@ -7,6 +7,8 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.errors import error_text
+
 QUERY_TIMEOUT_S: Final = 120.0
 ENVIRONMENT: Final = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -33,7 +35,7 @@ def query(*argv: str, timeout_s: float = QUERY_TIMEOUT_S) -> subprocess.Complete
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        return subprocess.CompletedProcess(argv, 127, "", str(error))
+        return subprocess.CompletedProcess(argv, 127, "", error_text(error))
 
 
 def service_unit() -> str:

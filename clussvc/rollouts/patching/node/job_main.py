@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final, assert_never
 
 from clussvc.api.engine.typed_state import from_json, to_json
+from clussvc.model.errors import error_text
 from clussvc.model.patching.inventory import Updates
 from clussvc.model.patching.jobs import Action, JobPhase, JobRequest, JobState, without_nulls
 from clussvc.model.patching.sentences import listed
@@ -60,7 +61,7 @@ class Job:
         try:
             self._perform(self._request.action)
         except (JobFailed, OSError) as error:
-            self._save(replace(self._state, state=JobPhase.FAILED, error=str(error), progress=""))
+            self._save(replace(self._state, state=JobPhase.FAILED, error=error_text(error), progress=""))
         else:
             self._save(replace(self._state, state=JobPhase.SUCCEEDED, progress=""))
 

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from clussvc.admin.access import ClusterAccess
+from clussvc.model.errors import error_text, exception_text
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.objects.resources import Resource
@@ -62,7 +63,7 @@ def answer_page(access: ClusterAccess, run: Path, question: Payload) -> Payload:
         error = page.exception(TIMEOUT_S)
     except TimeoutError:
         return {"silent": f"reading its logs took more than {TIMEOUT_S:g} s"}
-    return {"silent": f"it cannot read its logs ({type(error).__name__}: {error})"} if error else page.result()
+    return {"silent": f"it cannot read its logs ({exception_text(error)})"} if error else page.result()
 
 
 class _Page:
@@ -127,7 +128,7 @@ class _Page:
             for entry in entries:
                 yield key, entry
         except (OSError, ValueError) as error:
-            self._problem = readable(f"a log cannot be read: {error}")
+            self._problem = readable(f"a log cannot be read: {error_text(error)}")
 
 
 def _first(stream: Iterator[tuple[str, LogEntry]]) -> Iterator[tuple[str, LogEntry]]:

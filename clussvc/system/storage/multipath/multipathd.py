@@ -9,6 +9,8 @@ import socket
 import struct
 from typing import Final
 
+from clussvc.model.errors import error_text
+
 ADDRESSES: Final = ("\0/org/kernel/linux/storage/multipathd", "/run/multipathd.socket")
 TIMEOUT_S: Final = 30.0
 _LENGTH: Final = struct.Struct("@N")
@@ -30,5 +32,5 @@ def command(*words: str) -> str:
         except (ConnectionRefusedError, FileNotFoundError):
             problem = "it is not running"
         except (OSError, struct.error) as error:
-            return f"it does not reply: {error}"
+            return f"it does not reply: {error_text(error)}"
     return problem

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.plugin.types import ClusterError
+from clussvc.plugin.types import ClusterError, error_text
 
 RETRY_S: Final = 10.0
 
@@ -36,7 +36,7 @@ class Task:
         try:
             action()
         except (ClusterError, OSError) as error:
-            self.error = error.message if isinstance(error, ClusterError) else str(error)
+            self.error = error_text(error)
             self.retry_s = time.monotonic() + self._pause_s
             self._pause_s = min(2 * self._pause_s, self._pause_max_s)
         else:

@@ -24,7 +24,7 @@ from typing import Any, Final
 import pymysql.cursors  # noqa: F401
 
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.types import ClusterError
+from clussvc.plugin.types import ClusterError, error_text
 from clussvc.resources.types.mariadb.backup import examination, scratch_server
 from clussvc.resources.types.mariadb.backup.archive import (
     Archiver,
@@ -265,7 +265,7 @@ def main() -> None:
         answer = {"code": error.code, "error": error.message}
     except OSError as error:
         remedy = f"Check the mount and the free space, and that {user} has access and the same user id on all nodes"
-        answer = {"code": "backup-failed", "error": f"{error}. {remedy}"}
+        answer = {"code": "backup-failed", "error": f"{error_text(error)}. {remedy}"}
     actions.close()
     _print(ANSWER + json.dumps(answer))
 

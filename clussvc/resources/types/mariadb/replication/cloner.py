@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final
 
 from clussvc.plugin.replication import delete_kept, make_room
-from clussvc.plugin.types import ClusterError, Resource
+from clussvc.plugin.types import ClusterError, Resource, error_text
 from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.replication import clone, former_data
 from clussvc.resources.types.mariadb.replication.follower import DIVERGED, ask_primary, connect
@@ -44,7 +44,7 @@ class Cloner:
             ask_primary(self._resource, layout, address)
         except OSError as error:
             self._retry_at_s = time.monotonic() + 0.3
-            on_wait(f"the primary at port {layout.peer_port} of {address} ({error})")
+            on_wait(f"the primary at port {layout.peer_port} of {address} ({error_text(error)})")
             return False
         try:
             with contextlib.closing(connect(self._resource, layout, address)) as channel:
@@ -53,7 +53,7 @@ class Cloner:
             if isinstance(error, ClusterError) and error.code == "busy":
                 self._retry_at_s = time.monotonic() + 0.3
             else:
-                self._note_failure(f"the primary could not be cloned, which is tried again: {error}")
+                self._note_failure(f"the primary could not be cloned, which is tried again: {error_text(error)}")
             return False
         return True
 
@@ -101,7 +101,7 @@ class Cloner:
                 delete_kept(layout.data, superseded)
             clone.report_deleted(self._resource, make_room(layout.data))
         except OSError as error:
-            self._resource.log_warning(f"former data could not be deleted: {error}")
+            self._resource.log_warning(f"former data could not be deleted: {error_text(error)}")
 
     def discard_if_unstarted(self, layout: Layout, problem: str) -> None:
         """Delete data on which the server has failed to start, if they are a new clone."""

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from clussvc.plugin.replication import Primary, ReplicationTls, is_in_sync
-from clussvc.plugin.types import ClusterError, Resource
+from clussvc.plugin.types import ClusterError, Resource, error_text, exception_text
 from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.system_tables import restore_engines
@@ -163,7 +163,7 @@ class Follower:
                     pause_s = RETRY_S
                 self._error = ""
             except Exception as error:  # noqa: BLE001 -- without this thread, the replica would never follow again
-                text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
+                text = exception_text(error)
                 if text != self._error and self._may_act:
                     self._resource.log_warning(f"following the primary: {text}")
                 self._error = text
@@ -246,7 +246,7 @@ class Follower:
             self._problem = f"the primary's server on {leader.node} does not answer; a lock may block it"
             raise
         except OSError as error:
-            self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
+            self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error_text(error)}"
             raise
         self._crash_check.compare_lineage(answer["lineage"])
         self._accept_offer(answer)

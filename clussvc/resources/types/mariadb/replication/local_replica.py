@@ -16,7 +16,7 @@ from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
-from clussvc.plugin.types import ClusterError, Resource, update_warning
+from clussvc.plugin.types import ClusterError, Resource, error_text, update_warning
 from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
@@ -252,7 +252,7 @@ class LocalReplica:
         except (OSError, ClusterError) as error:
             if not self.is_restarting:
                 raise
-            resource.failed(f"the rebuild failed: {error}")
+            resource.failed(f"the rebuild failed: {error_text(error)}")
         finally:
             if not self._stopping.is_set():  # The next run removes it, and may be using the directory already.
                 self.layout.incoming.remove_tree(ignore_errors=True)
@@ -356,7 +356,7 @@ class LocalReplica:
         try:
             self.layout.primary_mark.unlink(missing_ok=True)
         except OSError as error:  # The writes have ended. With the mark, the next start recovers as after a crash.
-            self._resource.log_warning(f"{self.layout.primary_mark} cannot be removed: {error}")
+            self._resource.log_warning(f"{self.layout.primary_mark} cannot be removed: {error_text(error)}")
         self.follower.is_primary = False
 
     def _serve(self, channel: Channel) -> None:

@@ -9,7 +9,7 @@ from typing import Final
 from clussvc.plugin.data_warnings import expiry_warning
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.replication import ServerCertificate
-from clussvc.plugin.types import Resource
+from clussvc.plugin.types import Resource, error_text
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import Session, SqlError
 
@@ -59,7 +59,7 @@ class CertificateWatch:
         try:
             changed_ns = [(self._data / name).stat().st_ctime_ns for name in names.values() if name]
         except OSError as error:
-            return f"ssl_cert or ssl_key cannot be used ({error}). Restore the file before the next start"
+            return f"ssl_cert or ssl_key cannot be used ({error_text(error)}). Restore the file before the next start"
         if changed_ns != self._tried:
             self._refusal = self._reload()
             self._tried = changed_ns

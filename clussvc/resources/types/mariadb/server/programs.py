@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.types import missing, package_hint
+from clussvc.plugin.types import error_text, missing, package_hint
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import driver_problems
 
@@ -77,7 +77,7 @@ def _server_problem(server: str, user: str) -> str:
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        return f"the user {user} cannot run {server} ({error}); check its permissions and ProgramFolder"
+        return f"the user {user} cannot run {server} ({error_text(error)}); check its permissions and ProgramFolder"
     return version_problem(done.stdout.partition("Ver ")[2] or done.stderr)
 
 

@@ -16,7 +16,7 @@ import dns.tsig
 from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 
 TIMEOUT_S: Final = 2.0
 """Timeout for one request. A server on the same site replies within a few milliseconds."""
@@ -92,7 +92,7 @@ class Zones:
                 "has a different time than this node; TSIG needs clocks that agree within 5 minutes"
             ) from None
         except (dns.exception.DNSException, OSError, ValueError) as error:
-            raise self._failed(f"does not answer ({str(error) or type(error).__name__})") from error
+            raise self._failed(f"does not answer ({error_text(error) or type(error).__name__})") from error
 
     def _failed(self, reason: str) -> ClusterError:
         return ClusterError("dns-failed", f"the DNS server {self._address} {reason}", retryable=True)

@@ -16,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
@@ -174,7 +174,9 @@ class RecoveryServer:
         try:
             self._follow(line)
         except (ClusterError, OSError) as error:
-            self._error = error if isinstance(error, ClusterError) else ClusterError("recovery-failed", str(error))
+            self._error = (
+                error if isinstance(error, ClusterError) else ClusterError("recovery-failed", error_text(error))
+            )
             self._stop()
 
     def _follow(self, line: str) -> None:

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin import masking
 from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times, schedule_problems
@@ -159,7 +159,7 @@ class BackupWorker(Worker):
         except (ClusterError, OSError) as error:
             if getattr(error, "code", "") in ("no-answer", "not-permitted", SERVER_FULL):
                 raise
-            self._failed(error.message if isinstance(error, ClusterError) else str(error))
+            self._failed(error_text(error))
             return
         self._pause_s, self.server.figures["backup_failed"] = RETRY_S, 0
         self.server.resource.clear_warning("backup")

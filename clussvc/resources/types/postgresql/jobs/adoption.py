@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.postgresql.config.checks import PRELOADS
 from clussvc.resources.types.postgresql.jobs.job import Job, job
@@ -99,7 +99,9 @@ def _examine_data(context: Job, programs: Path, source: GuardedPath, found: dict
         if 'database "postgres" does not exist' in str(error):
             problems.append("the database postgres does not exist, but the cluster connects to it. Create it")
         else:
-            risks.append(f"extensions and locales were not checked, because the catalogs cannot be read: {error}")
+            risks.append(
+                f"extensions and locales were not checked, because the catalogs cannot be read: {error_text(error)}"
+            )
     if user not in found["catalog"].get("superusers", [user]):
         problems.append(
             f'the cluster connects as {user}, which is no superuser. Run: CREATE ROLE "{user}" SUPERUSER LOGIN'

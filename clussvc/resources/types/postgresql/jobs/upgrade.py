@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
@@ -201,7 +201,7 @@ def convert(context: Job, version: str, programs: str, template: list[str]) -> N
     try:
         pg_upgrade.Conversion(context, new, version, template).convert()
     except (ClusterError, OSError) as error:
-        raise ClusterError("upgrade-failed", getattr(error, "message", str(error))) from error
+        raise ClusterError("upgrade-failed", error_text(error)) from error
 
 
 @job(exclusive=True)

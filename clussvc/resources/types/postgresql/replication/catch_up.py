@@ -11,7 +11,7 @@ import threading
 import time
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.suggestions import command
 from clussvc.plugin.replication.keeper import recorded_set
 from clussvc.plugin.types.base import Copies, Resource
@@ -85,9 +85,9 @@ class CatchUp:
                 self._answers[node] = lineage, follows_us or not receives
             except (ClusterError, OSError) as error:
                 self._answers[node] = None
-                if str(error) != logged and not self._done.is_set():
-                    logged = str(error)
-                    self._resource.log_information(f"the WAL position of {node} is unknown: {error}")
+                if error_text(error) != logged and not self._done.is_set():
+                    logged = error_text(error)
+                    self._resource.log_information(f"the WAL position of {node} is unknown: {error_text(error)}")
 
     def _step(self) -> bool:
         answers, now_s = dict(self._answers), time.monotonic()

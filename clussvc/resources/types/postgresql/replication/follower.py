@@ -16,7 +16,7 @@ import threading
 import time
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.plugin.sdk.listening import PORT_TAKEN
 from clussvc.plugin.types.base import text_property
 from clussvc.resources.types.postgresql import facts
@@ -440,7 +440,7 @@ class Follower:
         try:
             directory = keep_diverged_wal(self._layout, ours, fork)
         except (ClusterError, OSError) as error:
-            self._resource.report_event(facts.WalNotKept(error=str(error)))
+            self._resource.report_event(facts.WalNotKept(error=error_text(error)))
         else:
             self._resource.log_information(f"the WAL that the primary lacks is kept in {directory}")
 

@@ -10,6 +10,7 @@ import importlib.util
 import os
 from typing import Final
 
+from clussvc.model.errors import error_text
 from clussvc.model.resources.conditions import DURABILITY
 from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -41,7 +42,7 @@ class CommitGuard:
         try:
             self._install(GuardedPath(module.origin))
         except OSError as error:
-            self._remedy = f"Its library cannot be installed ({error}). Fix that"
+            self._remedy = f"Its library cannot be installed ({error_text(error)}). Fix that"
             return {}
         # The path is relative, because LD_PRELOAD cannot hold a space or a colon.
         return {"LD_PRELOAD": f"./{LIBRARY}", "CLUSSVC_COMMIT_GUARD_FILE": str(active)}

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import ClassVar, Final, Protocol, TypeVar
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, exception_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.types.base import Resource, values_of
 from clussvc.plugin.types.type_info import PropertyInfo
@@ -113,5 +113,4 @@ class Worker:
             except Exception as error:  # noqa: BLE001 -- backups must not end silently after one unexpected error
                 if getattr(error, "code", "") not in _TRANSIENT and str(error) != logged:
                     logged = str(error)
-                    kind = "" if isinstance(error, ClusterError) else f"{type(error).__name__}: "
-                    resource.log_warning(f"{type(self).__name__}: {kind}{error}")
+                    resource.log_warning(f"{type(self).__name__}: {exception_text(error)}")

@@ -13,7 +13,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.shares.values import samba_settings
@@ -96,7 +96,8 @@ def load(state: Path) -> Membership | None:
         return None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ClusterError(
-            "bad-state-folder", f"{state / RECORD} cannot be read ({error}): restore it, or delete it and join again"
+            "bad-state-folder",
+            f"{state / RECORD} cannot be read ({error_text(error)}): restore it, or delete it and join again",
         ) from error
 
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.files import write_atomically
 from clussvc.system.guarded import GuardedPath
 
@@ -49,7 +49,8 @@ class ExportIds:
         except (OSError, ValueError, TypeError) as error:
             raise ClusterError(
                 "data-unusable",
-                f"the export ids in {state / TABLE} cannot be read ({error}): remove it; clients then mount again",
+                f"the export ids in {state / TABLE} cannot be read ({error_text(error)}): remove it; "
+                "clients then mount again",
             ) from error
         for number, path, name in _OLD_EXPORT.findall(old):
             key = self._key(name, GuardedPath(path))

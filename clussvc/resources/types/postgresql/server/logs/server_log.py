@@ -12,7 +12,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.plugin import masking
@@ -137,7 +137,7 @@ class ServerLog:
         except UnsafePathError as error:
             return str(error)
         except OSError as error:
-            return f"{error}. {remedy}"
+            return f"{error_text(error)}. {remedy}"
         done = self._resource.run(["sh", "-c", _APPEND, self._path, "true"], user=user)
         cause = done.output.rpartition(": 1: ")[2]
         return f"{cause}. {remedy}" if done.status else ""
