@@ -18,9 +18,8 @@ ROOT = Path(__file__).resolve().parent.parent
 READERS = (
     "clussvc/migrations/",
     "clussvc/model/sentences/",
-    "clussvc/groups/reporting/conditional.py",
 )
-"""The modules that may read sentences. The second defines the format of a stored failure."""
+"""The modules that may read sentences."""
 IMPORTERS = "cluster_cli/importers/"
 """They read the configuration of other products, and quote it in their messages."""
 
@@ -48,19 +47,13 @@ FOREIGN = {
 
 PRESENTATION = {
     # These avoid a repetition.
-    "deployment/": {"possible owners"},
-    "groups/planning/constraints/starts.py": {"reason in choice.because"},
-    "model/messages.py": {" Nothing was changed."},
     "cluster_cli/commands/common.py": {"clussvc: "},
     "cluster_cli/lab/main.py": {"lab: "},
     # These fit a text into another sentence or a table.
-    "diagnostics/explain/placement.py": {"it ", "the "},
-    "diagnostics/resilience.py": {" is down"},
     "types/network/interface_check.py": {
         "this node",
         "error.message.replace('this node', trial.node or 'this node', 1)",
     },
-    "cluster_cli/commands/diagnosis/events.py": {" from ", " to "},
     # This selects the lines of a dead process's output that are logged.
     "monitor_link/post_mortem.py": {"everything was terminated", "the resource monitor"},
 }

@@ -18,7 +18,7 @@ def timeout_refusal(config: Config, resource: Resource, reason: str) -> Report |
         "check-timed-out",
         Win32.BUSY,
         "The change of resource {resource!r} could not be checked in time: {reason}. Try again, or set the cluster's"
-        " private property AllowCheckTimeouts=1 to apply it unchecked. Nothing was changed.",
+        " private property AllowCheckTimeouts=1 to apply it unchecked.{unchanged}",
         resource=resource.name,
         reason=reason,
     )

@@ -49,7 +49,7 @@ def claim_refusal(
             return Report.of(
                 f"{conflict.claim.kind.replace(' ', '-')}-in-use",
                 Win32.IPADDR_IN_USE,
-                "{message} Nothing was changed.",
+                "{message}{unchanged}",
                 message=message,
             )
         notes.append(message)

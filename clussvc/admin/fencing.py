@@ -138,7 +138,7 @@ def check_parameters(
         return Report.of(
             "bad-property",
             Win32.INVALID_PARAMETER,
-            "{agent} cannot use these parameters of {owner}: {message}. Nothing was changed.",
+            "{agent} cannot use these parameters of {owner}: {message}.{unchanged}",
             agent=device.agent,
             owner=owner,
             message=error.message,
@@ -271,9 +271,7 @@ def _not_started(node: Node, refusal: Report) -> Report:
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
-    return Report.of(
-        "no-quorum", Win32.NODE_DOWN, "{message} Use a node of the majority. Nothing was changed.", message=message
-    )
+    return Report.of("no-quorum", Win32.NODE_DOWN, "{message} Use a node of the majority.{unchanged}", message=message)
 
 
 def _stops_or_restarts(access: ClusterAccess, config: Config, node: Node) -> bool:

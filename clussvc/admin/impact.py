@@ -30,10 +30,11 @@ from clussvc.groups.reporting.what_if import (
     readiness_warnings,
 )
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import GroupEvent
+from clussvc.model.facts.groups.simulation import GroupOutcome
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.traits import Capability
-from clussvc.model.sentences.details import is_step_of
 from clussvc.quorum.membership.links.description import find_cuts
 from clussvc.state.hooks.views import ClusterView, ResourceView
 from clussvc.state.resources.addresses import foreign_address_warning
@@ -128,15 +129,19 @@ def _unused_default_group(config: Config) -> str:
     return config.groups[group].name if group and is_unused_default_group(config, group) else ""
 
 
+def _is_about(group: str, text: str) -> bool:
+    return isinstance(text, GroupEvent | GroupOutcome) and text.group == group
+
+
 def _without_group(group: str, what_if: WhatIf) -> WhatIf:
     """Return the result without any mention of the group."""
     changes = tuple(each for each in what_if.changes if each.group != group)
     return replace(
         what_if,
-        steps=tuple(each for each in what_if.steps if not is_step_of(group, each)),
+        steps=tuple(step for step in what_if.steps if not _is_about(group, step)),
         changes=changes,
         unchanged=max(0, what_if.unchanged - (changes == what_if.changes)),
-        blocked=tuple(each for each in what_if.blocked if not each.startswith(f"{group}: ")),
+        blocked=tuple(outcome for outcome in what_if.blocked if not _is_about(group, outcome)),
     )
 
 

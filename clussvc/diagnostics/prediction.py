@@ -11,8 +11,8 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quorum_outlook
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import obstacles_of
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.messages import bare_reason
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
@@ -29,15 +29,15 @@ from clussvc.state.result import with_node
 
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {
-    WaitReason.SET: "its FailoverDelay says so",
-    WaitReason.CHEAP: "its measured start is no longer than about the detection time",
-    WaitReason.COST: "a failover would cost about as much",
-    WaitReason.LIMIT: f"no group waits beyond {SILENCE_MS_MAX / 1_000:g} s of silence unless FailoverDelay is set",
-    WaitReason.RECOVERY_TIME: "a longer wait could miss its RecoveryTime, or that of a dependent group",
-    WaitReason.SUSPEND_TIMEOUT: "its SuspendTimeout ends then",
-    WaitReason.NOT_SUSPENDABLE: "it cannot be suspended now, and would have to restart anyway",
-    WaitReason.PROVIDER: "a group that it depends on does the same",
-    WaitReason.DEPENDENT: "a group that depends on it has that FailoverDelay",
+    WaitReason.SET: "set by FailoverDelay",
+    WaitReason.CHEAP: "starts quickly",
+    WaitReason.COST: "a failover would take about as long",
+    WaitReason.LIMIT: f"detection and delay are limited to {SILENCE_MS_MAX / 1_000:g} s unless FailoverDelay is set",
+    WaitReason.RECOVERY_TIME: "a longer one could miss the RecoveryTime of this or a dependent group",
+    WaitReason.SUSPEND_TIMEOUT: "limited by SuspendTimeout",
+    WaitReason.NOT_SUSPENDABLE: "the group cannot be suspended now, and would have to restart anyway",
+    WaitReason.PROVIDER: "the same as for a group that it depends on",
+    WaitReason.DEPENDENT: "a dependent group has that FailoverDelay",
     WaitReason.INSTANCE: "no other node would start this instance",
 }
 
@@ -170,7 +170,7 @@ class Loss:
         if (exposed := exposed_resources(config, group)) and not fence_levels(config, node):
             return f"{describe_risk(exposed[0])}, and {config.node_name(node)} has no usable fence device"
         if reason := maintenance_reason(config, group):
-            return f"the {reason}"
+            return reason
         resources = list(config.resources_of(group.id))
         unready = unready_nodes(config, resources)
         targets = (other for other in config.nodes if other not in unready)
@@ -179,7 +179,7 @@ class Loss:
         if self._projection is None:
             self._projection = project(config, NodesDie(nodes=self._nodes, what=""), now_ms=self._now_ms)
         if group.id in self._projection.blocked:
-            return bare_reason(self._projection.blocked[group.id])
+            return obstacles_of(self._projection.blocked[group.id])
         target = self._projection.config.groups.get(group.id, group).owned
         return "no other node would take it" if target is None else unready.get(target, "")
 
@@ -249,7 +249,8 @@ def describe_duration(outage: ExpectedOutage) -> str:
     """Return the words that follow the group's name: how long it would be down, and why."""
     if outage.total_ms is None:
         return f"would not recover by itself: {outage.obstacle}"
-    parts = ", ".join(f"{name} {seconds(part_ms)}" for name, part_ms in parts_of(outage).items())
+    shown = {name: seconds(part_ms) for name, part_ms in parts_of(outage).items() if round(part_ms / 1000, 1)}
+    parts = ", ".join(f"{'failover delay' if name == 'wait' else name} {duration}" for name, duration in shown.items())
     return f"would be down for {'at least' if outage.unknowns else 'about'} {seconds(outage.total_ms)} ({parts})"
 
 
@@ -264,16 +265,25 @@ def _describe(outage: ExpectedOutage) -> str:
     return text
 
 
-def describe_own_wait(config: Config, group: Group) -> str:
-    """Return a sentence on how long a group would wait for its owner, and why."""
+def describe_own_wait(config: Config, group: Group, where: str = "") -> str:
+    """Return a sentence on how long a group would wait for its owner, and why. ``where`` follows its heading."""
+    return f"Failover delay{where}: {_own_wait(config, group)}."
+
+
+def _own_wait(config: Config, group: Group) -> str:
     assert group.owned is not None
     if fencing.failover_awaits_fence(config, group.owned):
         wait_ms = fencing.fencing_delay_ms(config, group.owned)
-        return (
-            f"It fails over once its owner is fenced, so it shares the wait of that node's groups: {seconds(wait_ms)}."
-        )
+        return _describe_delay(wait_ms, "all groups of the node fail over together once it is fenced")
     if exposed := exposed_resources(config, group):
-        return f"It fails over only after a silent owner is fenced, because {describe_risk(exposed[0])}."
+        return f"until the owner is fenced, because {describe_risk(exposed[0])}"
     wait = waits_in(config).of(group)
-    how_long = f"waits {seconds(wait.duration_ms)}" if wait.duration_ms else "does not wait"
-    return f"It {how_long} for a silent owner, because {_WAIT_REASONS[wait.reason]}."
+    if wait.reason is WaitReason.CHEAP and any(unmeasured_resources(config, group)):
+        return _describe_delay(0, "its start has not been measured yet")
+    if wait.reason is WaitReason.CHEAP and any(unchecked_programs(config, group)):
+        return _describe_delay(0, "its start cannot be measured without a readiness check")
+    return _describe_delay(wait.duration_ms, _WAIT_REASONS[wait.reason])
+
+
+def _describe_delay(delay_ms: int, reason: str) -> str:
+    return f"{seconds(delay_ms) if delay_ms else 'none'} ({reason})"

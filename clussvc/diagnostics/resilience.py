@@ -15,8 +15,9 @@ from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.explanations import Resilience
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateIsDown, obstacles_of
+from clussvc.model.facts.groups.reasons import Explained, explained
 from clussvc.model.ids import NodeId
-from clussvc.model.messages import bare_reason
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
@@ -192,8 +193,6 @@ def _effects(config: Config, loss: NodesDie, now_ms: int, checked: Config | None
     if not problems:
         doubts = failure_warnings(config, projection.config, now_ms, starts_only=True)
         problems = [(_TARGET_UNREADY, doubt) for doubt in doubts.values()]
-    for name in map(config.node_name, loss.nodes):
-        problems = [(code, text.replace(f" {name} is down", f" {name} would be down")) for code, text in problems]
     yield from problems
     if not problems and _has_indirect_outages(config):
         warnings = assess(Comparison.of(config, projection)).warnings
@@ -214,15 +213,27 @@ def _placement_problems(config: Config, projection: Projection) -> Iterator[tupl
     ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
-            reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
             code = _MANUAL_FAILOVER if _waits_for_manual_move(projection.config, group) else _SINGLE_POINT
-            yield code, f"no node could take {reason}"
+            reason = f": {_obstacles(config, projection.blocked[group.id])}" if group.id in projection.blocked else ""
+            yield code, f"no node could take {group.name}{reason}."
         elif group.id in projection.blocked and may_be_running(config, group) and _loses_service(projection, group):
-            yield _SINGLE_POINT, f"{group.name} would stop: {bare_reason(projection.blocked[group.id])}."
+            yield _SINGLE_POINT, f"{group.name} would stop: {_obstacles(config, projection.blocked[group.id])}."
     for doubt in readiness_warnings(config, projection.config):
-        moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
+        moved = (group for group in config.groups.values() if group.name == doubt.group)
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):
             yield _TARGET_UNREADY, f"a group would move to a node that is not ready for it: {doubt}"
+
+
+def _obstacles(config: Config, blocked_because: str) -> str:
+    """Return why a group would be blocked, without claiming that a node is down that is only supposed to be."""
+    up = {node.name for node in config.nodes.values() if node.up}
+    obstacles = obstacles_of(blocked_because)
+    clauses = []
+    for clause in obstacles.clauses if isinstance(obstacles, Explained) else (obstacles,):
+        if isinstance(clause, CandidateIsDown):
+            clause = clause.with_fields(is_simulated=clause.node in up)
+        clauses.append(clause)
+    return explained(*clauses)
 
 
 def _waits_for_manual_move(after: Config, group: Group) -> bool:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateLostNetwork
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.networks import Network
@@ -73,7 +74,9 @@ def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[
         for node, state in interface_states(config, network).items():
             if state is InterfaceState.FAILED:
                 reason = failure_reason(config, network, node)
-                found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({reason})")
+                found.setdefault(
+                    node, CandidateLostNetwork(node=config.node_name(node), network=network.name, because=reason)
+                )
     return found
 
 

@@ -7,13 +7,13 @@ best replica.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial
 
 from clussvc.groups.switchover import broken_replication, data_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import PromotionWouldHelp
 from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
@@ -159,7 +159,7 @@ def force_hint(config: Config, resources: Iterable[Resource]) -> str:
         if leadership.state is not ResourceState.ONLINE and any(
             not_a_candidate(config, leadership, node) or lacking_data(config, leadership, node) for node in up
         ):
-            return f"; to promote stale data anyway, run: cluster resource promote {shlex.quote(leadership.name)} NODE"
+            return PromotionWouldHelp(resource=leadership.name)
     return ""
 
 

@@ -29,7 +29,12 @@ __all__ = ["Flag", "Listed", "Message", "Suggestion", "Syntax", "render"]
 
 Part = str | Suggestion | Flag
 
-NOTHING_CHANGED: Final = " Nothing was changed."
+
+class Outcome(str):
+    """The part of a refusal that says what became of the request. A template ends in ``{unchanged}`` to get it."""
+
+
+NOTHING_CHANGED: Final = Outcome(" Nothing was changed.")
 
 
 class Listed:
@@ -92,13 +97,13 @@ def fill(template: str, fields: Mapping[str, object], nested: Callable[[str], It
         yield text
         if name is None:
             continue
-        value = fields[name]
+        value = NOTHING_CHANGED if name == "unchanged" else fields[name]
         for piece in value.pieces() if isinstance(value, Listed) else (value,):
             if conversion:
                 yield repr(piece)
             elif isinstance(piece, Message):
                 yield from nested(piece)
-            elif isinstance(piece, Suggestion | Flag):
+            elif isinstance(piece, Suggestion | Flag | Outcome):
                 yield piece
             else:
                 yield format(piece, specification or "")
@@ -137,9 +142,8 @@ def render(report: HasMessage | str, syntax: Syntax) -> str:
 
 
 def without_outcome(text: str) -> Message:
-    """Return a refusal without the closing NOTHING_CHANGED, for a caller that states the outcome itself."""
-    *parts, last = [part for part in parts_of(text) if part] or [""]
-    parts.append(last.removesuffix(NOTHING_CHANGED) if isinstance(last, str) else last)
+    """Return a refusal without its :class:`Outcome`, for a caller that states the outcome itself."""
+    parts = (part for part in parts_of(text) if not isinstance(part, Outcome))
     return Message.of_parts(parts, fields_of(text))
 
 
@@ -154,21 +158,11 @@ def fields_of(text: str) -> dict[str, Any]:
     return fields | {name: _plain(value) for name, value in text.fields.items()}
 
 
-def bare_reason(because: str) -> str:
-    """Return the field ``reason`` of a message that only introduces it. Any other text is returned whole."""
-    return str(because.fields.get("reason", because)) if isinstance(because, Message) else because
-
-
-def extended_reason(because: str, addition: str) -> Message:
-    """Append to a reason, so that :func:`bare_reason` includes the addition."""
-    return Message.of_parts((*parts_of(because), addition), {"reason": bare_reason(because) + addition})
-
-
 def message_to_plain(text: str) -> dict[str, Any]:
-    """Return ``message`` and ``fields`` as JSON values, and ``parts`` if the message suggests a command or option."""
+    """Return ``message`` and ``fields`` as JSON values, and ``parts`` if the message has a suggestion or an outcome."""
     plain = {"message": str(text), "fields": fields_of(text)}
     parts = parts_of(text)
-    if not all(isinstance(part, str) for part in parts):
+    if any(isinstance(part, Suggestion | Flag | Outcome) for part in parts):
         plain["parts"] = [_plain(part) for part in parts if part]
     return plain
 
@@ -182,6 +176,8 @@ def message_from_plain(plain: Mapping[str, Any]) -> Message:
 def _plain(value: object) -> Any:
     if isinstance(value, Suggestion):
         return {"command": value.command, "arguments": list(value.arguments), "text": str(value)}
+    if isinstance(value, Outcome):
+        return {"outcome": "unchanged", "text": str(value)}
     if isinstance(value, Flag):
         return {"flag": value.name, "text": str(value)}
     if isinstance(value, Listed):
@@ -196,6 +192,8 @@ def _plain(value: object) -> Any:
 def _part(plain: str | Mapping[str, Any]) -> Part:
     if isinstance(plain, str):
         return plain
+    if "outcome" in plain:
+        return Outcome(plain["text"])
     try:
         part = Flag(plain["flag"]) if "flag" in plain else Suggestion(plain["command"], *plain["arguments"])
         is_known = str(part) == plain["text"]

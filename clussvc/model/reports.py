@@ -127,7 +127,7 @@ def type_refused(name: str, reason: str) -> Report:
     return Report.of(
         "type-refused",
         Win32.INVALID_PARAMETER,
-        "The resource type {name!r} cannot be registered: {reason}. Nothing was changed.",
+        "The resource type {name!r} cannot be registered: {reason}.{unchanged}",
         name=name,
         reason=reason,
     )
@@ -184,7 +184,7 @@ def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bo
         f"{kind}-in-use",
         Win32.IPADDR_IN_USE,
         "Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{reason} Choose another {kind} for"
-        " one of them. Nothing was changed.",
+        " one of them.{unchanged}",
         resource=resource,
         kind=kind,
         item=item,
@@ -221,7 +221,7 @@ def bad_property(owner: str, name: str, reason: str) -> Report:
     return Report.of(
         "bad-property",
         Win32.INVALID_PARAMETER,
-        "Property {name} of {owner}: {reason}. Nothing was changed.",
+        "Property {name} of {owner}: {reason}.{unchanged}",
         name=name,
         owner=owner,
         reason=reason,
@@ -281,7 +281,7 @@ def not_configured(resource: str, problems: str) -> Report:
     return Report.of(
         "bad-property",
         Win32.INVALID_PARAMETER,
-        "Resource {resource!r} cannot be brought online: {problems}. Set it ({command}). Nothing was changed.",
+        "Resource {resource!r} cannot be brought online: {problems}. Set it ({command}).{unchanged}",
         resource=resource,
         problems=problems,
         command=Suggestion("resource set", resource, "NAME=VALUE"),
@@ -530,7 +530,7 @@ def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
     """This node has no quorum and cannot change anything."""
     if tie is not None:
         message = Message(
-            "Node {node} has no quorum ({cause}). {remedy} Nothing was changed.",
+            "Node {node} has no quorum ({cause}). {remedy}{unchanged}",
             node=node,
             cause=tie.cause,
             remedy=tie.remedy,
@@ -542,7 +542,7 @@ def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
         "Node {node} has no quorum ({detail}). Use a node of the majority or start the missing nodes; if the service"
         " has just started, try again in a moment. If the other nodes or the quorum disk are permanently lost, stop"
         " the service on all other nodes and run 'cluster node start {node} --force-quorum {node} --force'."
-        " Nothing was changed.",
+        "{unchanged}",
         node=node,
         detail=detail,
     )
@@ -553,7 +553,7 @@ def tie_not_broken(node: str, detail: str) -> Report:
     return Report.of(
         "no-quorum",
         Win32.NODE_DOWN,
-        "Node {node} has no quorum: {detail}. Nothing was changed.",
+        "Node {node} has no quorum: {detail}.{unchanged}",
         node=node,
         detail=detail,
     )

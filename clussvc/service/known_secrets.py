@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final, TypeAlias, TypeVar
 
+from clussvc.migrations.sentences.secrets import read_masked_event
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import changed_keys
@@ -240,7 +241,7 @@ class KnownSecrets:
 
     def record(self, record: Record) -> Record:
         """Return the record without secrets."""
-        return redacted(record, *self._knowledge())
+        return redacted(read_masked_event(record), *self._knowledge())
 
     def report(self, report: T) -> T:
         """Return a monitor's report without secrets in its text fields, before any of it can enter the Raft log."""

@@ -39,6 +39,7 @@ from clussvc.consensus.devices.type_protocol import (
 )
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.security.secrets import MASK, looks_secret
 from clussvc.plugin.masking import head
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.quorum import OwnedElsewhere, QuorumType, Storage
@@ -271,7 +272,9 @@ def _properties(info: ResourceTypeInfo, texts: Mapping[str, str]) -> dict[str, P
         known = info.private[0] if not name else info.property_named(name)
         kind = known.kind if known is not None else "S"
         if kind == "D" and not (text.isascii() and text.isdecimal()):
-            raise ClusterError("device-unsuitable", f"{known.name if known else name} is {text!r}; it must be a number")
+            assert known is not None
+            shown = MASK if known.secret or looks_secret(known.name) else text
+            raise ClusterError("device-unsuitable", f"{known.name} is {shown!r}; it must be a number")
         value: PropertyValue = int(text) if kind == "D" else tuple(text.split(";")) if kind == "M" else text
         values[known.name if known is not None else name] = value
     if problems := check_private(info, values):

@@ -21,7 +21,7 @@ from clussvc.model.properties.conversion import display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import MASK, masked_value
-from clussvc.model.user_input.config_files import FILES, changed_lines
+from clussvc.model.user_input.config_files import FILES, SECRET_FILES, ConfigFile, changed_lines, parse_item
 from clussvc.model.user_input.programs import ENVIRONMENT
 from clussvc.state.object_values import PRIVATE, ConfigObject, values_besides_common, values_of
 from clussvc.state.result import event_records
@@ -175,6 +175,8 @@ def value_change(
     )
     if to_show and name == PRIVATE + ENVIRONMENT and isinstance(former, tuple) and isinstance(present, tuple):
         new = MASK if secret else _with_hidden_changes(former, present)
+    if to_show and name == PRIVATE + SECRET_FILES:
+        new = _changed_paths(former, present) or new
     if to_show and name == PRIVATE + FILES and isinstance(old, tuple | None) and isinstance(new, tuple | None):
         old, new = _file_excerpts(old, new)
     else:
@@ -193,6 +195,26 @@ def _with_hidden_changes(former: tuple[str, ...], present: tuple[str, ...]) -> t
         is_hidden = item not in known and masked in known_masked
         shown.append(f"{masked} (changed)" if is_hidden else masked)
     return tuple(shown)
+
+
+def _changed_paths(former: PropertyValue | None, present: PropertyValue | None) -> tuple[str, ...]:
+    """Describe the secret files that differ, by their paths alone. Empty if the values are not such files."""
+    try:
+        old, new = _files_by_path(former), _files_by_path(present)
+    except ValueError:
+        return ()
+    lines = []
+    for path in {**old, **new}:
+        if old.get(path) != new.get(path):
+            verb = "removed" if path not in new else "changed" if path in old else "added"
+            lines.append(f"{path} {verb} (secret)")
+    return tuple(lines)
+
+
+def _files_by_path(value: PropertyValue | None) -> dict[str, ConfigFile]:
+    if not isinstance(value, tuple | None):
+        raise ValueError("not a list of files")
+    return {file.path: file for file in map(parse_item, value or ())}
 
 
 def _file_excerpts(old: tuple[str, ...] | None, new: tuple[str, ...] | None) -> tuple[tuple[str, ...] | None, ...]:
@@ -243,9 +265,9 @@ def _with_author(record: Record, author: Author) -> Record:
     if not because or isinstance(because, ByAdministrator):
         because = RequestedBy(who=author.who, why=author.why)
     named = Attributed.within(record.message)
-    message = record.message
-    if named is None or named.who != author.who or author.why not in ("", named.why):
-        message = Signed(event=message, who=author.who, why=author.why)
+    who = "" if named and named.who == author.who else author.who
+    why = "" if named and named.why == author.why else author.why
+    message = Signed(event=record.message, who=who, why=why) if who or why else record.message
     return replace(record, author=author, because=because, message=message)
 
 

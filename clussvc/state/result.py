@@ -63,9 +63,24 @@ def parent_name(config: Config, group: Group) -> str:
     return config.groups[group.instance_of].name if group.instance_of is not None else ""
 
 
+def declared_name(config: Config, obj: Group | Resource) -> str:
+    """Return the name without the number of an instance, for a sentence that names its node."""
+    if obj.instance_of is None:
+        return obj.name
+    if isinstance(obj, Group):
+        return config.groups[GroupId(obj.instance_of)].name
+    return config.resources[ResourceId(obj.instance_of)].name
+
+
 def instance_node(config: Config, group: Group) -> str:
     """Return the name of an instance's owner. Empty for an instance without one, and for any other group."""
     return config.node_name(group.owned) if group.instance_of is not None and group.owned is not None else ""
+
+
+def instance_label(config: Config, group: Group) -> str:
+    """Return ``FARM on NODE2`` for an instance that has an owner, and otherwise the name."""
+    node = instance_node(config, group)
+    return f"{parent_name(config, group)} on {node}" if node else group.name
 
 
 def with_node(config: Config, node: Node) -> Config:

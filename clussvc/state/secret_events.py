@@ -6,8 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.model.config import Config
-from clussvc.model.facts.changes.audit import Signed
-from clussvc.model.facts.changes.objects import PropertiesSet, ValueSet
+from clussvc.model.facts.changes.objects import ValueSet, with_values
 from clussvc.model.facts.fact import masked_fact
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Record, ValueChange
@@ -29,47 +28,34 @@ Secret = tuple[str, str, str]
 
 def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> Record:
     """Return the event with its secrets masked."""
-    changes = []
-    rewordings = []
-    for change in record.changes:
-        hidden = _hidden(change, marked)
-        if hidden is not change:
-            rewordings.append((describe_change(change), describe_change(hidden)))
-        changes.append(hidden)
+    changes = tuple(_hidden(change, marked) for change in record.changes)
+    secret_names = {
+        change.name.removeprefix(PRIVATE)
+        for change, hidden in zip(record.changes, changes, strict=True)
+        if hidden is not change
+    }
+    own = (change for change in changes if (change.kind, change.object) == (record.kind, record.object))
+    shown = {value.name: value for value in map(describe_change, own)} if secret_names else {}
+
+    def hide(value: ValueSet) -> ValueSet:
+        if looks_secret(value.name):
+            return value.with_fields(old=None if value.old is None else MASK, new=None if value.new is None else MASK)
+        return shown.get(value.name, value) if value.name in secret_names else value
 
     def clean(text: str) -> str:
         return masked_fact(text, mask, MASK)
 
     def mask(text: str) -> str:
-        for clear, masked in rewordings:
-            text = text.replace(clear, masked)
         # An operator chooses the reason, so an event that quotes one is redacted by pattern only. Masking by value
         # would confirm a guessed secret.
-        return _BY_PATTERN.by_pattern(text if record.author.why else redactor.by_value(text))
+        return redactor.by_pattern(text if record.author.why else redactor.by_value(text))
 
     author = replace(record.author, why=clean(record.author.why)) if record.author.why else record.author
-    message = _with_values(record.message, dict(rewordings))
-    message, because, hidden_changes = clean(message), clean(record.because), tuple(changes)
-    if (message, because, author, hidden_changes) == (record.message, record.because, record.author, record.changes):
+    message = clean(with_values(record.message, hide))
+    because = clean(record.because)
+    if (message, because, author, changes) == (record.message, record.because, record.author, record.changes):
         return record
-    return replace(record, message=message, because=because, author=author, changes=hidden_changes)
-
-
-def _with_values(message: str, replacements: Mapping[ValueSet, ValueSet]) -> str:
-    """Return the message of an event with other values in place of these."""
-    if not replacements:
-        return message
-    if isinstance(message, Signed):
-        return message.with_fields(event=_with_values(message.event, replacements))
-    if isinstance(message, PropertiesSet):
-        return message.with_fields(values=tuple(replacements.get(value, value) for value in message.values))
-    return message
-
-
-_BY_PATTERN = Redactor()
-"""A redactor without marked names: a property marked secret on one object must not be masked in the events of other
-objects.
-"""
+    return replace(record, message=message, because=because, author=author, changes=changes)
 
 
 def _hidden(change: ValueChange, marked: frozenset[Secret]) -> ValueChange:

@@ -58,7 +58,7 @@ from clussvc.state.format_versions import (
     optional_fields_of,
 )
 from clussvc.state.recent_requests import without_prose
-from clussvc.state.updates import Batch, Proposal, Update
+from clussvc.state.updates import Batch, MoveGroup, Proposal, Update
 
 FORMAT_VERSION: Final = 1
 """The first byte of every encoded value, except proposals and newer configurations."""
@@ -74,6 +74,8 @@ VALUE_BYTES_MAX: Final = 64 * 1024
 """Default size limit of one value, such as a heartbeat or a message between processes."""
 PROPOSAL_BYTES_MAX: Final = 512 * 1024
 """Size limit of a proposal. A log batch holds at most 1 MiB, and the largest property is 288 KiB."""
+MOVE_FACTS_MAX: Final = 500
+"""A drain of the most groups would not fit into a proposal with a fact for every move. No decision depends on them."""
 CONFIG_BYTES_MAX: Final = 256 * 1024 * 1024
 """Size limit of the whole configuration in a snapshot."""
 BATCH_DEPTH_MAX: Final = 4
@@ -105,6 +107,17 @@ _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 # --- proposals -------------------------------------------------------------------------------------------------------
 
 
+def _with_bounded_facts(update: Update) -> Update:
+    """Return the update with plain text as the reason of each move after the first MOVE_FACTS_MAX of a batch."""
+    if not isinstance(update, Batch) or len(update.updates) <= MOVE_FACTS_MAX:
+        return update
+    rest = (
+        replace(part, because=str(part.because)) if isinstance(part, MoveGroup) else part
+        for part in update.updates[MOVE_FACTS_MAX:]
+    )
+    return replace(update, updates=(*update.updates[:MOVE_FACTS_MAX], *rest))
+
+
 def encode_proposal(proposal: Proposal, level: int = LEVEL_MIN) -> bytes:
     """Encode a proposal for a cluster at that functional level.
 
@@ -114,7 +127,7 @@ def encode_proposal(proposal: Proposal, level: int = LEVEL_MIN) -> bytes:
     tag, body = _update_parts(proposal.update, 0)
     message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
     version = max(format_of(proposal.update), FORMAT_OF_LEVEL[min(level, FACTS_LEVEL)])
-    facts = facts_of(proposal.update) if version >= _FACTS_FORMAT else {}
+    facts = facts_of(_with_bounded_facts(proposal.update)) if version >= _FACTS_FORMAT else {}
     if facts:
         message += proposal.author, facts
     elif proposal.author != NOBODY:

@@ -79,7 +79,7 @@ def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
     assert (first.name, second.name) == (gap.before.node, gap.after.node)
     assert cluster.node_states(second)[first.name] == "Down"
     assert ALL_ONLINE == cluster.resource_states(on=second)
-    assert f"Group {GROUP} moved from {first.name} to {second.name}" in cluster.command("events", on=second)
+    assert f"{GROUP} failed over to {second.name}" in cluster.command("events", on=second)
 
     return_s = time.monotonic()
     first.boot()

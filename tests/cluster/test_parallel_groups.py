@@ -54,7 +54,7 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
     assert undisturbed == application(cluster, second)
     assert f"{third.name} 1" == started.read_text().splitlines()[-1]
     because = cluster.command("explain", "FARM#1", on=second)
-    assert f"{first.name} went down" in because and f"{second.name} already has FARM#2" in because
+    assert f"{first.name} went down" in because and f"{second.name} already has an instance of FARM" in because
 
     first.boot()
     first.start_service()

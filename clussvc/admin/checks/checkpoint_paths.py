@@ -37,7 +37,7 @@ def path_refusal(
     if isinstance(access, DryRun) and access.restoring:
         notes += problems
         return None
-    return bad_argument("{problems} Nothing was changed.", problems=problems[0]) if problems else None
+    return bad_argument("{problems}{unchanged}", problems=problems[0]) if problems else None
 
 
 def move_to_newest_files(

@@ -60,7 +60,7 @@ def deployment_refusal(config: Config, update: Update, own_operation: int) -> Re
         "operation-conflict",
         Win32.BUSY,
         "The configuration of {lock} is locked by operation {number} ({description}), started by {author}. Wait for "
-        "it, or cancel it with '{cancel}'. Nothing was changed.",
+        "it, or cancel it with '{cancel}'.{unchanged}",
         lock=lock.title,
         number=operation.number,
         description=operation.description,

@@ -10,6 +10,7 @@ from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.switchover import forced_position, running_reports
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import explained
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
@@ -88,5 +89,5 @@ def with_best_placement(config: Config, group: Group, online: Update) -> Update:
     reason = worse_candidates(config, wanted, {group.owned, choice.node}).get(group.owned)
     if reason is None:
         return online
-    move = MoveGroup(group=group.id, to=choice.node, cause=cause, because=f"{reason}; {choice.because}")
+    move = MoveGroup(group=group.id, to=choice.node, cause=cause, because=explained(reason, choice.because))
     return Batch(updates=(move, online), whole=True)

@@ -24,7 +24,7 @@ def parallel_task_refusal(config: Config, update: Update) -> Report | None:
     after = config_after(config, update, NodeId(0), 0)
     for task in tasks_in(after):
         if task.id in ordinary and after.groups[task.group].parallel:
-            template = "Resource {name!r}: {problem} Nothing was changed."
+            template = "Resource {name!r}: {problem}{unchanged}"
             return Report.of("one-node", Win32.INVALID_PARAMETER, template, name=task.name, problem=NOT_PARALLEL)
     return None
 

@@ -32,7 +32,7 @@ from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
-from clussvc.model.security.redaction import without_secrets
+from clussvc.model.security.redaction import without_quoted_values, without_secrets
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
 from clussvc.state.hooks.calls import HookCall, NoAnswer
@@ -42,6 +42,7 @@ from clussvc.state.replication.strictness import creation_notes
 from clussvc.state.resources.known_types import check_private, find_type, has_capability, type_of
 from clussvc.state.resources.probe_ports import probe_port_notes
 from clussvc.state.result import with_resources
+from clussvc.state.secret_values import marked_names, wholly_secret
 from clussvc.state.updates import CreateResource, SetResourceProperties, Update, flattened
 
 _STATUS_IN_USE: Final = Win32.IPADDR_IN_USE
@@ -75,7 +76,7 @@ def type_refusal(
         outcome = _Outcome(notes)
         objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, outcome)
         verdicts = _verdicts(access, config, resource, names, remarks, outcome)
-        refusals = (_as_report(resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
+        refusals = (_as_report(config, resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
         refusal = refusal or next(refusals, objection)
         # An operation must be able to record its phase, which no checker judges.
         if outcome.timeout and not all(name.startswith(STATE_PREFIX) for name in names):
@@ -160,9 +161,14 @@ def _as_risk(resource: Resource, verdict: Verdict) -> Risk:
     return Risk.of(RiskKind(verdict.risk_kind), verdict.code, verdict.sentence(resource.name))
 
 
-def _as_report(resource: Resource, refusal: Verdict) -> Report:
-    report = bad_property(f"resource {resource.name!r}", refusal.property, refusal.text)
-    message = report.message if refusal.property else Message("{text} Nothing was changed.", text=refusal.text)
+def _secret_values(config: Config, resource: Resource) -> list[PropertyValue]:
+    return [resource.private[name] for name in wholly_secret(config, resource)]
+
+
+def _as_report(config: Config, resource: Resource, refusal: Verdict) -> Report:
+    text = without_quoted_values(refusal.text, _secret_values(config, resource))
+    report = bad_property(f"resource {resource.name!r}", refusal.property, text)
+    message = report.message if refusal.property else Message("{text}{unchanged}", text=text)
     status = _STATUS_IN_USE if refusal.code.endswith("-in-use") else report.status
     return Report(code=refusal.code, status=status, message=message)
 
@@ -175,7 +181,7 @@ def _objection(
     if info is None:
         return None, {}
     if check_private(info, resource.private):
-        return _narrower_refusal(info, resource, names), {}  # The values are incomplete, or ``apply`` will refuse them.
+        return _narrower_refusal(config, resource, names), {}  # The values are incomplete, or ``apply`` refuses them.
     try:
         problems = access.value_problems(info.name, complete_private(info, resource.private))
     except ClusterError as error:
@@ -187,6 +193,7 @@ def _objection(
     wrong = tuple(_wrong_names(info, names, problems))
     named = ", ".join(wrong)[:255]
     reason = "; ".join(problem.removeprefix(f"{named}: ") for problem in problems)
+    reason = without_quoted_values(reason, _secret_values(config, resource))
     stored = access.config().resources.get(resource.id)
     advice = _quoting_hint(info, resource, stored, wrong)
     if advice:
@@ -194,13 +201,15 @@ def _objection(
     return bad_property(owner, named, reason), remarks
 
 
-def _narrower_refusal(info: TypeDeclaration, resource: Resource, names: Sequence[str]) -> Report | None:
+def _narrower_refusal(config: Config, resource: Resource, names: Sequence[str]) -> Report | None:
     """Refuse the values that break the declaration, if ``apply`` would name correct properties with them."""
+    info = type_of(config, resource)
     given = {name: resource.private[name] for name in names if name in resource.private}
     wrong = {name: value for name, value in given.items() if check_kinds(info, {name: value})}
     if not 0 < len(wrong) < len(names):
         return None
-    return bad_property(f"resource {resource.name!r}", ", ".join(wrong)[:255], joined(check_kinds(info, wrong)))
+    problems = check_kinds(info, wrong, marked_names(config, resource))
+    return bad_property(f"resource {resource.name!r}", ", ".join(wrong)[:255], joined(problems))
 
 
 def _wrong_names(info: TypeDeclaration, names: Sequence[str], problems: Sequence[str]) -> Sequence[str]:

@@ -51,6 +51,7 @@ from clussvc.groups.reporting.what_if import (
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.changes.audit_entries import CertificateRenewed, JoinTokenIssued, UnrecordedCertificateIssued
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Flag, Listed
 from clussvc.model.properties.reading import common_values
@@ -368,7 +369,7 @@ class ClusterHandler(Handler):
         self.require_quorum_if_remote("A join token")
         raise_if_refused(down_node_refusal(self.config, node_name))
         created = raise_if_refused(self.access.make_join_token(node_name=node_name, valid_s=valid_s))
-        self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
+        self.access.audit("join_token", JoinTokenIssued(node=node_name or ""), self.author)
         return created
 
     @answers(api.cluster.make_admin_certificate)
@@ -390,9 +391,7 @@ class ClusterHandler(Handler):
                 "A new certificate for {name} is valid only if the cluster records it, which needs quorum.", name=name
             )
         if all(each.key != created["id"] for each in self.config.certificates):
-            message = (
-                f"Certificate {created['id']} was issued to {name} ({found.word}); the cluster could not record it."
-            )
+            message = UnrecordedCertificateIssued(key=created["id"], name=name, role=found.word)
             self.access.audit("certificate", message, self.author)
         port = self.node(None).admin_port
         hosts = (f"[{address}]" if ":" in address else address for address in cluster_hosts(self.config).addresses)
@@ -412,7 +411,7 @@ class ClusterHandler(Handler):
             raise BadArgument("A local caller has no certificate to renew.")
         self.require_quorum_if_remote("A renewed certificate")
         renewed = self.access.renew_admin_certificate(self.caller.certificate)
-        self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
+        self.access.audit("certificate", CertificateRenewed(key=self.caller.key), self.author)
         known = next((each for each in self.config.certificates if each.key == self.caller.key), None)
         if known is not None:
             self._record_certificate(known.name, known.key, known.role, renewed["certificate"])

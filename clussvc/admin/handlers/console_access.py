@@ -12,6 +12,7 @@ from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Re
 from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
+from clussvc.model.facts.changes.audit_entries import SessionBegan, SessionEnded, SignedOut, SignInRefused
 from clussvc.model.messages import Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
@@ -49,7 +50,7 @@ class ConsoleAccess(Handler):
             self._refused_sign_in(f"the revoked or expired certificate of {caller.who[:WHO_LENGTH_MAX]}", address)
             raise
         session = sessions.begin(caller, method).as_row()
-        message = f"Console session {session['id']} ({session['role']}) began from {address} with a {method}."
+        message = SessionBegan(session=session["id"], role=session["role"], address=address, method=method)
         self.access.audit("sign_in", message, Author(who=caller.who[:WHO_LENGTH_MAX], place=address))
         return {"session": session["id"], "who": caller.who, "role": session["role"]}
 
@@ -66,7 +67,7 @@ class ConsoleAccess(Handler):
     @answers(api.upkeep.sign_out)
     def sign_out(self) -> None:
         if self.access.console_sessions().end(self.caller.session):
-            self.access.audit("sign_out", f"Console session {self.caller.session} ended.", self.author)
+            self.access.audit("sign_out", SignedOut(session=self.caller.session), self.author)
 
     @answers(api.upkeep.sessions)
     def sessions(self) -> Sessions:
@@ -81,7 +82,7 @@ class ConsoleAccess(Handler):
             )
         found = self._query_all_nodes({"end": which})
         for each in found["sessions"]:
-            message = f"Console session {each['id']} of {each['who']} on {each['node']} was ended."
+            message = SessionEnded(session=each["id"], user=each["who"], node=each["node"])
             self.access.audit("session_ended", message, self.author)
         return found
 
@@ -107,5 +108,5 @@ class ConsoleAccess(Handler):
             )
 
     def _refused_sign_in(self, what: str, address: str) -> None:
-        message = f"A console sign-in from {address} with {what} was refused."
+        message = SignInRefused(address=address, credential=what)
         self.access.audit("sign_in_refused", message, Author(place=address), warning=True)

@@ -36,9 +36,9 @@ from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps, restart_steps_of
-from clussvc.model.facts.groups.reasons import MovedBy
+from clussvc.model.facts.groups.reasons import MovedBy, Rebalancing
 from clussvc.model.ids import GroupId
-from clussvc.model.messages import Message, bare_reason
+from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
@@ -249,11 +249,12 @@ class GroupHandler(Handler):
 
         def row(move: updates.MoveGroup) -> RebalanceMove:
             group = config.groups[move.group]
+            rebalancing = Rebalancing.within(move.because)
             return {
                 "group": group.name,
                 "source": config.node_name(group.owned),
                 "target": config.node_name(move.to),
-                "because": bare_reason(move.because),
+                "because": rebalancing.because if rebalancing else move.because,
             }
 
         return [(row(each), each) for each in rebalance(config, now_ms=wall_ms())]

@@ -33,6 +33,7 @@ from clussvc.diagnostics.validate import report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.changes.audit_entries import ConsoleLinkIssued
 from clussvc.model.messages import Listed, Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
@@ -431,7 +432,7 @@ class InsightHandler(Handler):
         except ClusterError:
             sessions.end(link.id)
             raise
-        self.access.audit("console_link", f"Console link {link.id} ({self.caller.role.word}) was issued.", self.author)
+        self.access.audit("console_link", ConsoleLinkIssued(link=link.id, role=self.caller.role.word), self.author)
         return cast("ConsoleLink", served)
 
     @property

@@ -18,6 +18,7 @@ from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
 from clussvc.groups.replica_users import replica_groups
+from clussvc.model.facts.changes.audit_entries import BackupMade
 from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
@@ -121,8 +122,7 @@ class UpkeepHandler(ConsoleAccess):
             self.require_quorum_if_remote("A backup")
             _require_choice(passphrase, unencrypted=unencrypted)
             self._backup = self.access.backup(passphrase)
-            kind = "unencrypted" if unencrypted else "encrypted"
-            self.access.audit("backup", f"An {kind} backup with all keys and secrets was made.", self.author)
+            self.access.audit("backup", BackupMade(is_encrypted=not unencrypted), self.author)
         # The backup is kept with the connection, and each HTTP request has a new one.
         piece = self._backup[offset:] if self.caller.over_http else self._backup[offset:][:PIECE_BYTES]
         return {"piece": base64.b64encode(piece).decode(), "size": len(self._backup)}

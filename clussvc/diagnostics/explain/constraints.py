@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from clussvc.groups.planning.constraints.damping import PERIOD_MS, recent_moves
 from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.model.facts.groups.constraints import PROVIDER_STATES
 from clussvc.model.objects.groups import Group
 from clussvc.model.properties.constants import DEFAULT_PRIORITY
 from clussvc.state.constraints.capacity import CLASS_PREFIX, demand
@@ -16,7 +17,8 @@ def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterato
     """Yield one sentence for each constraint that concerns the group."""
     config = outlook.config
     for provider, kind in providers(config, group):
-        yield f"It depends on {provider.name} ({kind.description}), which {outlook.best_offer(provider).phrase}."
+        state = PROVIDER_STATES[outlook.best_offer(provider).key]
+        yield f"It depends on {provider.name} ({kind.description}), which {state}."
     users = [f"{each.name} ({kind.description})" for each, kind in dependents(config, group) if not each.instance_of]
     if users:
         yield f"Dependent groups: {', '.join(users)}."

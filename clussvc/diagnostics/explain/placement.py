@@ -27,19 +27,43 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explanations import Candidate, Explanation
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import (
+    CandidateHasInstance,
+    CandidateHasRival,
+    CandidateIsDown,
+    CandidateIsJoining,
+    CandidateIsPaused,
+    CandidateIsStopping,
+    CandidateLacksCopy,
+    NotPossibleOwner,
+)
+from clussvc.model.facts.groups.constraints import ConditionUnmet, NoRoom
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group, failovers_in_period
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.sentences.reasons import in_past_tense
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 from clussvc.quorum.recovery.waits import waits_in
 from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.instances import possible_nodes
+from clussvc.state.result import instance_label
 from clussvc.state.updates import AssignGroup
+
+_ABOUT_THE_NODE = (
+    CandidateIsDown,
+    CandidateIsJoining,
+    CandidateIsStopping,
+    CandidateIsPaused,
+    NotPossibleOwner,
+    CandidateLacksCopy,
+    CandidateHasInstance,
+    CandidateHasRival,
+    ConditionUnmet,
+    NoRoom,
+)
 
 Uptimes = Mapping[NodeId, NodeUptime] | None
 
@@ -78,7 +102,7 @@ def _owner(config: Config, group: Group) -> str:
 
 
 def _because(group: Group) -> str:
-    reason = in_past_tense(group.released_because if group.released else group.placed_because)
+    reason = group.released_because if group.released else group.placed_because
     if not reason:
         return ""
     return f"Reason at the time of its {'release' if group.released else 'placement'}: {reason}."
@@ -104,7 +128,7 @@ def _candidates(
         if victims:
             words = f"{name} can take it by displacing {victims}, if no other node has room"
         elif reason is not None:
-            words = _capitalized(f"{name} cannot take it: {reason}" if reason.startswith("it ") else reason)
+            words = _describe_obstacle(name, reason)
         elif site_obstacle(config, group, node) is not None:
             words = f"{name} can take it only by a manual move, because SiteFailover is manual"
         elif node in avoided:
@@ -125,9 +149,9 @@ def _displaced_on(hosting: Hosting, group: Group, resources: list[Resource], nod
     return ", ".join(each.name for each in choice.displaced)
 
 
-def _capitalized(reason: str) -> str:
-    """Start a reason with a capital, unless it starts with a name."""
-    return f"The {reason.removeprefix('the ')}" if reason.startswith("the ") else reason
+def _describe_obstacle(node: str, reason: str) -> str:
+    """Return a sentence that begins with the node, as do the reasons that are about the node itself."""
+    return reason if isinstance(reason, _ABOUT_THE_NODE) else f"{node} cannot take it: {reason}"
 
 
 def _preference(group: Group, node: NodeId) -> str:
@@ -150,7 +174,7 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
                 return f"It is blocked, because {blocked.because}."
         return f"It is waiting: {planned.waiting[group.id]}."
     if reason := maintenance_reason(config, group):
-        return f"If a resource fails, no action is taken: the {reason}."
+        return f"If a resource fails, no action is taken: {reason}."
     choice = choose_target(
         config,
         group,
@@ -179,7 +203,7 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
 def _threshold_reached_text(config: Config, allowance: FailoverAllowance) -> str:
     """Describe that the failover threshold is reached, and when the next failover is allowed."""
     if allowance.due_ms is None:
-        return f"{allowance.because} (FailoverThreshold is 0)"
+        return allowance.because
     return f"{allowance.because}; the next one is allowed at {clock_text(config, allowance.due_ms)}"
 
 
@@ -214,7 +238,7 @@ def _policies(
         yield describe_own_wait(config, group)
     elif has_delay:
         measured = ", the duration of its last measured start" if group.failover_delay_s == AUTOMATIC_DELAY else ""
-        yield f"FailoverDelay: it waits for a silent owner for {describe_delay(group)}{measured}."
+        yield f"Failover delay: {describe_delay(group)}{measured}."
     if has_delay or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
         limit_ms = suspension_limit_ms(config, group)
         obstacle = disk_obstacle(config, group) or "SuspendTimeout is 0"
@@ -304,7 +328,7 @@ def _explain_parallel(config: Config, group: Group, now_ms: int, uptimes: Uptime
                 Candidate(node=name, able=True, words=f"{name} has {instance_by_node[node].name}{preference}")
             )
         elif reason is not None:
-            candidates.append(Candidate(node=name, able=False, words=f"{_capitalized(reason)}{preference}"))
+            candidates.append(Candidate(node=name, able=False, words=f"{_describe_obstacle(name, reason)}{preference}"))
         else:
             spare.append(name)
             candidates.append(Candidate(node=name, able=True, words=f"{name} can take an instance{preference}"))
@@ -326,11 +350,11 @@ def _instances(config: Config, group: Group, instances: list[Group]) -> str:
         )
     if not instances:
         return f"{group.name} is parallel and has no instances, because it has no resources."
-    locations = [
-        f"{each.name} on {config.node_name(each.owned)}" if each.owned is not None else f"{each.name} without an owner"
-        for each in instances
-    ]
-    return f"{group.name} runs in {len(instances)} instances: {', '.join(locations)}."
+    owners = [config.node_name(instance.owned) for instance in instances if instance.owned is not None]
+    if len(owners) == len(instances):
+        return f"{group.name} has an instance on {', '.join(owners)}."
+    placed = f", on {', '.join(owners)}" if owners else ""
+    return f"{group.name} has {len(owners) or 'none'} of its {len(instances)} instances placed{placed}."
 
 
 def _instance_count_text(config: Config, group: Group, resources: list[Resource]) -> str:
@@ -354,16 +378,17 @@ def _policies_of_instances(config: Config, group: Group, now_ms: int, uptimes: U
     hosting = Hosting.of(config)
     yield from describe_constraints(hosting.outlook, group, now_ms)
     for each in config.instances_of(group.id):
+        label = f"On {config.node_name(each.owned)}" if each.owned is not None else each.name
         if each.owned is not None and waits_in(config).of(each).duration_ms:
-            yield f"{each.name}: {describe_own_wait(config, each)}"
+            yield describe_own_wait(config, each, f" on {config.node_name(each.owned)}")
         if (wait := wait_of(config, each, now_ms)) is not None:
-            yield f"{each.name} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
+            yield f"{instance_label(config, each)} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
         allowance = failover_allowance(each, now_ms)
         halted = f"; it is kept offline, and {_retry_text(config, allowance, now_ms)}" if each.halted else ""
-        yield f"{each.name}: {allowance.because}{halted}."
+        yield f"{label}: {allowance.because}{halted}."
         waiting = failback(
             config, each, resources=config.resources_of(each.id), hosting=hosting, now_ms=now_ms, uptimes=uptimes
         )
         if waiting is not None:
-            yield f"{each.name}: {waiting.because}."
+            yield f"{label}: {waiting.because}."
     yield _failback_text(config, group)

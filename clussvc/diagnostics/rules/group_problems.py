@@ -280,7 +280,7 @@ def _why_no_owner(snapshot: Snapshot, group: Group, resources: list[Resource]) -
     """Return why no node takes a released group, with the next step; None if one is about to."""
     config = snapshot.config
     if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
-        cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
+        cause = f"it waits for {config.node_name(group.owner)}, because {reason}"
         return cause, advice("To start it on another node:", "group start", group=group.name)
     taken = {each.owned for each in config.instances_of(group.instance_of)} if group.instance_of is not None else ()
     free = [node for node in config.nodes if node not in taken]

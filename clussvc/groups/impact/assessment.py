@@ -116,7 +116,12 @@ def _by_group(config: Config, owners: Mapping[GroupId, NodeId], chosen: Set[Reso
         if resource.id in chosen:
             found.setdefault(resource.group, []).append(resource.name)
     return tuple(
-        Affected(group=config.groups[group].name, node=config.node_name(owners.get(group)), resources=tuple(names))
+        Affected(
+            group=config.groups[group].name,
+            node=config.node_name(owners.get(group)),
+            resources=tuple(names),
+            instance=config.groups[group].instance,
+        )
         for group, names in found.items()
     )
 

@@ -15,6 +15,8 @@ class Affected:
     group: str
     node: str
     resources: tuple[str, ...]
+    instance: int = 0
+    """The number at the end of these names, if the group is an instance of a parallel group."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

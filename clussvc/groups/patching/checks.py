@@ -39,7 +39,7 @@ def service_obstacles(config: Config, node: Node, unready: Avoided) -> Iterator[
         name = config.groups[group.instance_of or group.id].name
         reason = maintenance_reason(config, group)
         if reason:
-            yield Obstacle(code="maintenance-mode", group=name, text=f"Group {name} must not move: the {reason}.")
+            yield Obstacle(code="maintenance-mode", group=name, text=f"Group {name} must not move: {reason}.")
         if group.instance_of is not None:
             yield from _instance_obstacles(config, node, group)
         elif group.id in stay:

@@ -14,6 +14,8 @@ from clussvc.groups.planning.drain import Avoided, drain
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.reporting.what_if import Changed, project
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateIsUnpatched
+from clussvc.model.facts.groups.reasons import BeingPatched
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
@@ -101,7 +103,7 @@ def _after(config: Config, updates: Iterable[Update], now_ms: int) -> Config:
 
 
 def _moves(config: Config, node: Node, unready: Avoided, later: Collection[NodeId]) -> list[MoveGroup]:
-    unpatched = {other: f"{config.node_name(other)} has yet to be patched" for other in later}
+    unpatched = {other: CandidateIsUnpatched(node=config.node_name(other)) for other in later}
     preferring = {group.id: {**unpatched, **unready.get(group.id, {})} for group in config.groups_owned_by(node.id)}
     if not preferring:
         return []
@@ -123,7 +125,7 @@ def _stop(node: Node, group: GroupId) -> MoveGroup:
 
 
 def _reason(node: Node) -> str:
-    return f"{node.name} is being patched"
+    return BeingPatched(node=node.name)
 
 
 def _withholding(node: Node, moves: Sequence[MoveGroup]) -> Batch:

@@ -13,8 +13,9 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.placement import Choice, choose_target
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateMustSettle
+from clussvc.model.facts.groups.constraints import MustRunWith
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause
@@ -125,14 +126,12 @@ class Draft:
         return self.choose(group, MoveCause.FAILBACK, exclude=others).node or nodes[0]
 
     def _unstable_nodes(self, group: Group) -> dict[NodeId, str]:
-        found = {}
+        found: dict[NodeId, str] = {}
         for node in self.config.nodes.values():
             left_ms = unstable_ms(self.config, group, node.id, self.now_ms) if node.id != group.owner else 0
             if left_ms and self.outlook.local_obstacle(group, node.id) is None:
-                found[node.id] = (
-                    f"it has moved {recent_moves(group, self.now_ms)} times in {PERIOD_MS // 60_000} minutes, so "
-                    f"{node.name} must stay healthy for another {-(-left_ms // 1000)} s"
-                )
+                moves = recent_moves(group, self.now_ms)
+                found[node.id] = CandidateMustSettle(node=node.name, left_ms=left_ms, moves=moves, period_ms=PERIOD_MS)
         return found
 
     def move(self, group: Group, to: NodeId | None, cause: MoveCause, because: str) -> None:
@@ -146,14 +145,12 @@ class Draft:
             MoveGroup(group=group.id, to=to, cause=cause, because=because, epoch=group.epoch, at_ms=self.now_ms)
         )
 
-    def move_together(
-        self, members: Sequence[Group], to: NodeId, cause: MoveCause, because: str, *, template: str = "{reason}"
-    ) -> None:
+    def move_together(self, members: Sequence[Group], to: NodeId, cause: MoveCause, because: str) -> None:
         """Decide to move the first group, and the others with it. Their own moves reserve their room."""
-        self.move(members[0], to, cause, Message(template, reason=because))
+        self.move(members[0], to, cause, because)
         for member in members[1:]:
             if follows_by_itself(members, member) or member.move is not None or member.released:
                 self.outlook.put(member, to)
                 self.moved.add(member.id)
             else:
-                self.move(member, to, cause, Message(template, reason=f"it must run together with {members[0].name}"))
+                self.move(member, to, cause, MustRunWith(group=members[0].name))

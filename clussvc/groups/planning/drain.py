@@ -26,6 +26,14 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.placement import Choice, choose_target
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import (
+    CandidateIsStopping,
+    InstanceOnEveryNode,
+    LastFarmHost,
+    OtherMovePending,
+)
+from clussvc.model.facts.groups.constraints import MustRunWith
+from clussvc.model.facts.groups.reasons import Draining, ReturnAfterDrain
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
@@ -55,7 +63,7 @@ Avoided = Mapping[GroupId, Mapping[NodeId, str]]
 def drain(config: Config, node: Node, avoid: Avoided | None = None) -> Drain:
     """Return the updates that pause the node and move its groups to other nodes."""
     draft = Draft.of(config, now_ms=0)
-    because = f"{node.name} is being drained for maintenance"
+    because = Draining(node=node.name)
     stay: dict[GroupId, str] = {}
     for group in sorted(config.groups_owned_by(node.id), key=draft.outlook.precedence.key):
         if group.move is not None or group.id in draft.moved or group.id in stay:
@@ -68,11 +76,11 @@ def drain(config: Config, node: Node, avoid: Avoided | None = None) -> Drain:
             draft.move_together([group, *tied], choice.node, MoveCause.NODE_STOPPING, because)
         elif group.instance_of is None:
             stay[group.id] = choice.because
-            stay |= {member.id: f"it must run together with {group.name}" for member in tied}
+            stay |= {member.id: MustRunWith(group=group.name) for member in tied}
         elif not has_balancer(draft.resources[group.id]):
             stay[group.id] = _on_every_node(config, group, draft.hosting) or choice.because
         elif is_last_host(config, group):
-            stay[group.id] = "it is the last load-balancing host that serves clients"
+            stay[group.id] = LastFarmHost()
         else:
             draft.move(group, None, MoveCause.NODE_STOPPING, because)
     moves = _moves_of(draft, because)
@@ -113,13 +121,13 @@ def _on_every_node(config: Config, group: Group, hosting: Hosting) -> str:
     others = (node for node in config.nodes if node != group.owned)
     if parent.max_instances and not all(hosting.occupied_by(group, node) for node in others):
         return ""
-    return f"this is expected, because each node has its own instance of {parent.name}"
+    return InstanceOnEveryNode(group=parent.name)
 
 
 def stop(config: Config, node: Node, avoid: Avoided) -> Batch:
     """Return the updates that stop the node. They name the target of each group that has nodes to avoid."""
     moves = [
-        replace(each, because=f"{node.name} is being stopped")
+        replace(each, because=CandidateIsStopping(node=node.name))
         for each in drain(config, node, avoid).update.updates
         if isinstance(each, MoveGroup) and each.group in avoid and each.to is not None
     ]
@@ -159,7 +167,7 @@ def _resumed(config: Config, node: Node, now_ms: int) -> tuple[Draft, dict[Group
     delayed: dict[GroupId, str] = {}
     for members in _returning_sets(draft, node):
         if any(member.move is not None for member in members):
-            delayed |= {member.id: "another move has to finish first" for member in members}
+            delayed |= {member.id: OtherMovePending() for member in members}
         elif obstacle := target_obstacle(draft.hosting, members, node.id, Purpose.RETURN, now_ms):
             delayed |= {member.id: obstacle.because for member in members}
         else:
@@ -201,4 +209,4 @@ def _would_fail_back(config: Config, group: Group, node: NodeId) -> bool:
 
 
 def _return_reason(node: Node) -> str:
-    return f"{node.name} owned it before the drain and has been resumed"
+    return ReturnAfterDrain(node=node.name)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.waits import AwaitsOwner
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group, failover_delay_ms
 from clussvc.model.objects.nodes import Node
@@ -29,7 +30,7 @@ def describe_wait(config: Config, group: Group) -> str:
     """Return a clause that says for whom a released group waits, or an empty string if it has no delay to wait for."""
     if not remaining_delay_ms(config, group, {}):
         return ""
-    return f"it waits up to {describe_delay(group)} for {config.node_name(group.owner)} to return (FailoverDelay)"
+    return AwaitsOwner(node=config.node_name(group.owner), delay_ms=failover_delay_ms(group))
 
 
 def remaining_delay_ms(config: Config, group: Group, down_ms: Mapping[NodeId, int]) -> int:

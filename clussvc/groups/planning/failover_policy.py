@@ -27,7 +27,15 @@ from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, STABLE_MS, f
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.model.config import Config
-from clussvc.model.facts.groups.reasons import FailingBack
+from clussvc.model.facts.groups.candidates import CandidateMustSettle
+from clussvc.model.facts.groups.reasons import FailingBack, FailoversUsed, PreferredNodeAvailable
+from clussvc.model.facts.groups.waits import (
+    FailbackAfterNetworkLoss,
+    FailbackPostponed,
+    FailbackTargetIsNew,
+    FailbackTargetUnreachable,
+    FailbackWindowClosed,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group, failback_window_open, failovers_in_period
 from clussvc.model.objects.resources import Resource
@@ -70,7 +78,7 @@ def failover_allowance(group: Group, now_ms: int, *, of_networks: bool = False) 
     threshold, times_ms = group.failover_threshold, failovers_in_period(group, now_ms, of_networks=of_networks)
     used = len(times_ms)
     # Cap the displayed count, so that it never reads "12 of 10".
-    counted = f"{min(used, threshold)} of {threshold} failovers used in the last {group.failover_period_h} h"
+    counted = FailoversUsed(used=min(used, threshold), threshold=threshold, period_h=group.failover_period_h)
     due_ms: int | None = now_ms
     if threshold == 0:
         due_ms = None
@@ -144,10 +152,9 @@ def _failback_reason(config: Config, group: Group, target: NodeId) -> str:
     """Explain a failback. The log does not record which node triggered it, and that need not be the target."""
     name, owner = config.node_name(target), config.node_name(group.owned)
     if target not in group.preferred_owners:
-        return f"{name} is in its preferred site {preferred_site_of(config, group)} and can take it"
-    if better_owners(config, group) == (target,) or group.released_cause is MoveCause.NETWORK_FAILURE:
-        return f"{name} can take it again and is preferred to {owner}"
-    return f"a node that it prefers to {owner} has become available; {name} is the best one that can take it"
+        return PreferredNodeAvailable(node=name, owner=owner, site=preferred_site_of(config, group))
+    is_only = better_owners(config, group) == (target,) or group.released_cause is MoveCause.NETWORK_FAILURE
+    return PreferredNodeAvailable(node=name, owner=owner, is_only=is_only)
 
 
 def failback(
@@ -180,12 +187,15 @@ def failback(
             continue
         better = _failback_reason(config, group, node)
         if obstacle is not None:
-            return Failback(node=node, because=f"{better}, but {obstacle.because}", opens_ms=obstacle.until_ms)
+            return _postponed(node, better, obstacle.because, obstacle.until_ms)
         if left_ms := _network_wait_ms(config, group, now_ms):
-            because = f"{better}, but after a network failure, failback waits another {-(-left_ms // 1000)} s"
-            return Failback(node=node, because=because, opens_ms=now_ms + left_ms)
+            return _postponed(node, better, FailbackAfterNetworkLoss(left_ms=left_ms), now_ms + left_ms)
         return scheduled_failback(config, group, node, better, now_ms, (uptimes or {}).get(node))
     return None
+
+
+def _postponed(node: NodeId, better: str, obstacle: str, until_ms: int | None) -> Failback:
+    return Failback(node=node, because=FailbackPostponed(because=better, obstacle=obstacle), opens_ms=until_ms)
 
 
 def _network_wait_ms(config: Config, group: Group, now_ms: int) -> int:
@@ -203,20 +213,18 @@ def scheduled_failback(
     config: Config, group: Group, node: NodeId, better: str, now_ms: int, uptime: NodeUptime | None
 ) -> Failback:
     """Return when the failback window and delay allow a move to the node. ``better`` is the reason for the move."""
+    name = config.node_name(node)
     wait_ms = failback_wait_ms(uptime, group.failback_delay_s) if uptime is not None else 0
     if not failback_window_open(group, local_hour(config, now_ms)):
         opens_ms = next_opening_ms(config, group, now_ms)
-        because = f"{better}, but failback waits until {group.failback_window_start_h:02}:00"
-        return Failback(node=node, because=because, opens_ms=opens_ms)
+        return _postponed(node, better, FailbackWindowClosed(hour=group.failback_window_start_h), opens_ms)
     if uptime is not None and wait_ms:
-        lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
-        because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
-        return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
+        obstacle = FailbackTargetIsNew(node=name, up_ms=uptime.up_ms, losses=uptime.losses, left_ms=wait_ms)
+        return _postponed(node, better, obstacle, now_ms + wait_ms)
     left_ms = unstable_ms(config, group, node, now_ms, at_least_ms=group.failback_delay_s * 1_000)
     if left_ms and is_wanted(config, group):
-        because = f"{better}, but must stay healthy for another {-(-left_ms // 1000)} s"
-        return Failback(node=node, because=because, opens_ms=now_ms + left_ms)
+        return _postponed(node, better, CandidateMustSettle(node=name, left_ms=left_ms), now_ms + left_ms)
     if uptime is not None and uptime.silent:
-        because = f"failback to {config.node_name(node)} waits, because its heartbeats are missing"
+        because = FailbackTargetUnreachable(node=name)
         return Failback(node=node, because=because, opens_ms=now_ms + SILENT_RETRY_MS)
     return Failback(node=node, because=FailingBack(because=better))

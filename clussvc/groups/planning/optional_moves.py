@@ -24,10 +24,18 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import reader_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import (
+    CandidateHasRival,
+    CandidateMustSettle,
+    CandidatePartlyConnected,
+    FailedOnCandidate,
+)
+from clussvc.model.facts.groups.constraints import DependentUnplaced
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.resources.data_risks import move_loss
+from clussvc.state.result import declared_name
 
 RETRY_MS: Final = (0, 10_000, 60_000, 300_000)
 """How long a group avoids a node on which it has failed, by its number of recent failovers. After more failovers, and
@@ -80,13 +88,13 @@ def target_obstacle(
 def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, purpose: Purpose) -> Iterator[str | None]:
     config, moving = hosting.outlook.config, {member.id for member in members}
     if purpose < Purpose.UNBLOCK and members[0].instance_of is None and awaits_dependent(hosting.outlook, members):
-        yield "a dependent group has yet to find its node"
+        yield DependentUnplaced()
     yield _instability(hosting, members[0], node, purpose)
     for member in without_inner_dependencies(config, members):
         yield failed_network_nodes(config, config.resources_of(member.id)).get(node)
         doubtful = doubtful_network_nodes(config, config.resources_of(member.id))
         if node in doubtful and member.owner not in doubtful:
-            yield f"{config.node_name(node)} does not reach all nodes on a network that {member.name} needs"
+            yield CandidatePartlyConnected(node=config.node_name(node), group=member.name)
         yield unready_nodes(config, config.resources_of(member.id)).get(node)
         yield from (move_loss(config, resource) for resource in config.resources_of(member.id))
         yield from (reader_obstacle(config, resource, node) for resource in config.resources_of(member.id))
@@ -97,8 +105,8 @@ def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, pur
         for rival in hosting.anti_affinity_conflicts(member, node) if purpose < Purpose.SOFT_PROVIDER else ():
             # An offline group is placed anew when it starts.
             if rival not in moving and rival not in hosting.idle:
-                name = config.groups[rival].name
-                yield f"{config.node_name(node)} hosts {name}, which has anti-affinity with {member.name}"
+                name = declared_name(config, config.groups[rival])
+                yield CandidateHasRival(node=config.node_name(node), rival=name, group=declared_name(config, member))
 
 
 def _instability(hosting: Hosting, group: Group, node: NodeId, purpose: Purpose) -> str | None:
@@ -116,7 +124,7 @@ def _instability(hosting: Hosting, group: Group, node: NodeId, purpose: Purpose)
 def _delays(config: Config, group: Group, node: NodeId, purpose: Purpose, now_ms: int) -> Iterator[Obstacle]:
     name = config.node_name(node)
     if purpose < Purpose.UNBLOCK and (left_ms := unstable_ms(config, group, node, now_ms)):
-        yield Obstacle(f"{name} must stay healthy for another {-(-left_ms // 1000)} s", now_ms + left_ms)
+        yield Obstacle(CandidateMustSettle(node=name, left_ms=left_ms), now_ms + left_ms)
     for resource in config.resources_of(group.id):
         for failure in resource.failures:
             if failure.node != node or failure.ran_again:
@@ -125,8 +133,9 @@ def _delays(config: Config, group: Group, node: NodeId, purpose: Purpose, now_ms
             # A time far in the future comes from a wrong clock, and is ignored.
             if abs(now_ms - failure.last_ms) < delay_ms:
                 until_ms = failure.last_ms + delay_ms
-                left_s = -((now_ms - until_ms) // 1000)
-                yield Obstacle(f"{resource.name} has failed on {name}, and avoids it for another {left_s} s", until_ms)
+                yield Obstacle(
+                    FailedOnCandidate(node=name, resource=resource.name, left_ms=until_ms - now_ms), until_ms
+                )
 
 
 def _retry_delay_ms(group: Group, failed_ms: int, restart_period_ms: int, purpose: Purpose) -> int:

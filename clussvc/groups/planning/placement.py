@@ -40,14 +40,38 @@ from clussvc.groups.planning.constraints.displacement import cheapest_displaceme
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.sites import manual_move_command, outside_best_site, site_obstacle, site_remark
+from clussvc.groups.planning.sites import manual_move_target, outside_best_site, site_obstacle, with_site
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import is_reader, reads_delayed_replica
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import (
+    AntiAffinityIgnored,
+    CandidateHasInstance,
+    CandidateHasRival,
+    CandidateIsDelayed,
+    CandidateIsDown,
+    CandidateIsJoining,
+    CandidateIsNoMember,
+    CandidateIsPaused,
+    CandidateIsStopping,
+    CandidateLacksCopy,
+    CandidateLacksType,
+    CandidateOutOfSync,
+    Displaces,
+    FollowsGroup,
+    LastResort,
+    MoveWouldHelp,
+    NoCandidate,
+    NoCandidateHasNetwork,
+    NodeChosen,
+    NotPossibleOwner,
+    limited,
+    with_advice,
+)
+from clussvc.model.facts.groups.reasons import explained
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
-from clussvc.model.messages import Message, extended_reason
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause
@@ -58,6 +82,7 @@ from clussvc.state.replication.sync_set import out_of_sync_reason
 from clussvc.state.resources.alternatives import permits_group
 from clussvc.state.resources.data_risks import copy_status, has_file_copies, move_risks, stranded_data
 from clussvc.state.resources.known_types import is_type_missing
+from clussvc.state.result import declared_name, parent_name
 
 RELATED_FAILURES_MS = 300_000
 """Failures this close to the latest one count as the same incident, even if the resource was online in between. A
@@ -91,28 +116,32 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
     """
     member = config.nodes.get(node)
     if member is None:
-        return f"{config.node_name(node)} is not a member of the cluster"
+        return CandidateIsNoMember(node=config.node_name(node))
     if not member.up:
-        return f"{member.name} is joining" if member.joining else f"{member.name} is down"
+        return CandidateIsJoining(node=member.name) if member.joining else CandidateIsDown(node=member.name)
     if member.stopping:
-        return f"{member.name} is being stopped"
+        return CandidateIsStopping(node=member.name)
     if member.paused and not allow_paused:
-        return f"{member.name} is paused"
+        return CandidateIsPaused(node=member.name)
     for resource in resources:
         if resource.possible_owners is not None and not permits_group(config, resource, node):
-            return f"{member.name} is not a possible owner of {resource.name}"
+            return NotPossibleOwner(node=member.name, resource=declared_name(config, resource))
         if (reason := stranded_data(config, resource, node)) is not None:
             return reason
         if out_of_sync_reason(config, resource, node) is not None:
             if has_file_copies(config, resource):
-                return f"{member.name} lacks the last copy of {resource.name}{copy_status(resource, member.name)}"
-            return f"the replica on {member.name} is out of sync and may lack commits"
+                return CandidateLacksCopy(
+                    node=member.name, resource=resource.name, status=copy_status(resource, member.name)
+                )
+            return CandidateOutOfSync(node=member.name)
         if reads_delayed_replica(config, resource, node):
-            return f"the replica on {member.name} is delayed, so readers would see old data"
+            return CandidateIsDelayed(node=member.name)
         if is_type_missing(config, node, resource):
-            if fault := member.type_faults.get(resource.type.casefold()):
-                return f"on {member.name}, the type {resource.type} of {resource.name} {fault.reason}"
-            return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
+            fault = member.type_faults.get(resource.type.casefold())
+            name = declared_name(config, resource)
+            return CandidateLacksType(
+                node=member.name, resource=name, type=resource.type, fault=fault.reason if fault else ""
+            )
         if is_leadership(config, resource) and (reason := promotion_obstacle(config, resource, node)) is not None:
             return reason
     return None
@@ -173,7 +202,7 @@ def ownership_obstacle(
     reason = rejection(config, resources, node, allow_paused=allow_paused) or hosting.unhealthy.get(node)
     if reason is not None or other is None:
         return reason
-    return f"{config.node_name(node)} already has {config.groups[other].name}"
+    return CandidateHasInstance(node=config.node_name(node), group=parent_name(config, group))
 
 
 def choose_target(
@@ -190,10 +219,13 @@ def choose_target(
     needed = constraining_resources(config, resources)
     eligible, reasons, displaced = _eligible(config, group, needed, hosting, sorted(config.nodes.keys() - exclude))
     if not eligible:
-        because: str = extended_reason(_no_candidate_text(reasons, exclude), force_hint(config, needed))
+        because = with_advice(
+            NoCandidate(obstacles=explained(*limited(reasons.values())), besides_owner=bool(exclude)),
+            force_hint(config, needed),
+        )
         able = (node for node in node_list(config, group) if reasons.get(node) == site_obstacle(config, group, node))
-        if move := manual_move_command(config, group, able):
-            because = extended_reason(because, f"; to move it to another site, run: {move}")
+        if target := manual_move_target(config, group, able):
+            because = with_advice(because, MoveWouldHelp(group=group.name, node=target))
         return Choice(node=None, because=because, rejected=tuple(reasons.items()))
     network_failed, not_ready = failed_network_nodes(config, resources), unready_nodes(config, resources)
     failed = _failed_nodes(resources) if cause is MoveCause.RESOURCE_FAILURE else set()
@@ -208,27 +240,25 @@ def choose_target(
     _narrow(eligible, reasons, elsewhere)
     ranked = _ranked(hosting.outlook, group, cause, eligible, failed)
     order = _stable_first([node for node in ranked if node in eligible], hosting, failed)
+    clauses: list[str]
     if (node := _followed_node(hosting.outlook, group, cause, eligible - failed)) is not None:
-        what = f"{config.node_name(node)} runs {group.failover_follows} (FailoverFollows)"
+        clauses = [FollowsGroup(node=config.node_name(node), group=group.failover_follows)]
     else:
         node, avoided, remark = _with_anti_affinity(config, group, order, hosting, failed)
         reasons |= avoided | _passed_over(order, node, hosting)
-        chosen = _choice_text(hosting.outlook, group, cause, node, eligible, exclude)
-        if elsewhere:
-            chosen += site_remark(config, group, node)
-        what = f"{config.node_name(node)} is {chosen} that can take it{remark}"
+        rule = _deciding_rule(hosting.outlook, group, cause, node, eligible)
+        chosen = NodeChosen(node=config.node_name(node), rule=rule, besides_owner=bool(exclude))
+        clauses = [with_site(config, group, node, chosen) if elsewhere else chosen, remark]
     if victims := tuple(displaced.get(node, ())):
-        what += f"; it displaces {', '.join(each.name for each in victims[:5])}"
+        clauses.append(Displaces(groups=tuple(victim.name for victim in victims[:5])))
     if node in network_failed:
-        what += f"; every candidate has lost a network that {group.name} needs"
-    for doubts in (not_ready, hosting.unstable):
-        if node in doubts:
-            what += f"; but {doubts[node]}"
+        clauses.append(NoCandidateHasNetwork(group=group.name))
+    clauses += (LastResort(doubt=doubts[node]) for doubts in (not_ready, hosting.unstable) if node in doubts)
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)
     # Leave out the last owner and the requested target. The caller explains why the group does not go to those nodes.
     known = (group.owner, group.move.to if group.move is not None else None, *elsewhere)
     skipped = [reasons[other] for other in earlier if other in reasons and other not in known]
-    because = "; ".join(dict.fromkeys((what, *skipped)))
+    because = explained(*clauses, *limited(skipped))
     return Choice(node=node, because=because, rejected=tuple(reasons.items()), displaced=victims)
 
 
@@ -297,8 +327,12 @@ def _with_anti_affinity(
     config: Config, group: Group, order: list[NodeId], hosting: Hosting, failed: set[NodeId]
 ) -> tuple[NodeId, dict[NodeId, str], str]:
     """Return the best of the ranked candidates, why others were avoided, and a remark if the rule had to be ignored."""
-    conflicts = {
-        node: f"{config.node_name(node)} hosts {config.groups[other].name}, which has anti-affinity with {group.name}"
+    conflicts: dict[NodeId, str] = {
+        node: CandidateHasRival(
+            node=config.node_name(node),
+            rival=declared_name(config, config.groups[other]),
+            group=declared_name(config, group),
+        )
         for node in (order if group.anti_affinity else ())
         if (other := hosting.anti_affinity_conflict(group, node)) is not None
     }
@@ -307,12 +341,12 @@ def _with_anti_affinity(
         free = [node for node in order if hosting.anti_affinity_conflict(group, node, started_only=True) is None]
         conflicts = {node: reason for node, reason in conflicts.items() if node not in free}
     if not free:
-        return order[0], {}, f"; every candidate hosts a group that has anti-affinity with {group.name}"
+        return order[0], {}, AntiAffinityIgnored(group=group.name)
     if not conflicts or not failed.issuperset(free):
         return free[0], conflicts, ""
     # Otherwise the group would alternate between the free nodes for ever, although another one may be able to run it.
     node = next((each for each in order if each not in failed), order[0])
-    return node, {}, f"; anti-affinity is ignored, because {group.name} has failed on every node that satisfies it"
+    return node, {}, AntiAffinityIgnored(group=group.name, has_failed=True)
 
 
 def _starts_after_owner(config: Config, group: Group, cause: MoveCause) -> bool:
@@ -350,28 +384,14 @@ def _spread(group: Group) -> int:
     return int.from_bytes(digest[:8], "big")
 
 
-def _choice_text(
-    outlook: Outlook, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId], exclude: frozenset[NodeId]
-) -> str:
-    """Describe why the node was chosen, in words that precede "that can take it"."""
+def _deciding_rule(outlook: Outlook, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId]) -> str:
+    """Return the value of ``NodeChosen.rule``."""
     walked = _starts_after_owner(outlook.config, group, cause)
-    other = "other " if exclude else ""
     if node in group.preferred_owners:
-        position = "next" if walked else f"first {other}".rstrip()
-        return f"the {position} preferred owner"
+        return "next-preferred" if walked else "first-preferred"
     if len(eligible) == 1:
-        return f"the only {other}node"
+        return "only"
     loads = {outlook.load[each][0] for each in eligible if each not in group.preferred_owners}
     if len(loads) > 1 and outlook.load[node][0] == min(loads):
-        return "the least loaded node"
-    return "the next node" if walked else f"one of the {other}nodes"
-
-
-def _no_candidate_text(reasons: dict[NodeId, str], exclude: frozenset[NodeId]) -> str:
-    other = "other " if exclude else ""
-    if not reasons:
-        return f"there is no {other}node"
-    rejections = "; ".join(dict.fromkeys(reasons.values()))
-    if exclude:
-        return f"no other node can take it: {rejections}"
-    return Message("no node can take it: {reason}", reason=rejections)
+        return "least-loaded"
+    return "next" if walked else "any"

@@ -19,7 +19,7 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | in maintenance mode | moves only by command or back to its owner; SetMaintenanceMode when the period expires |
 | halted | OnlineResource after a delay (only a converted configuration has such groups) |
 
-Every decision carries its reason as text, which goes through the replicated log into the event history. Once the
+Every decision carries its reason as a fact, which goes through the replicated log into the event history. Once the
 decisions are applied, planning again yields nothing new, except for halted and waiting groups.
 
 A parallel group is not planned itself. Its instances are planned like other groups, but never two on one node
@@ -38,16 +38,34 @@ from clussvc.groups.planning.constraints import soft_moves, starts, unblocking
 from clussvc.groups.planning.constraints.colocation import with_followers
 from clussvc.groups.planning.draft import Blocked, Draft, PlannedUpdate
 from clussvc.groups.planning.drain import return_drained, waits_for_resume
-from clussvc.groups.planning.failover_delay import describe_delay, describe_wait, remaining_delay_ms
+from clussvc.groups.planning.failover_delay import describe_wait, remaining_delay_ms
 from clussvc.groups.planning.failover_policy import failback, failback_is_pending, failover_allowance
 from clussvc.groups.planning.maintenance_timers import due_maintenance_updates
 from clussvc.groups.planning.placement import Choice, choose_target, obstacle, ownership_obstacle
 from clussvc.groups.promotion import is_leadership, owner_obstacle
 from clussvc.groups.takeover import failed_test, promotion_delay, ready_successors
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import NoOtherRoom
+from clussvc.model.facts.groups.reasons import (
+    BeingTried,
+    DependentLostNetwork,
+    FailoverRefused,
+    NoLongerWanted,
+    OnlyStopped,
+    OwnerWasStopped,
+    OwnerWentDown,
+    PreviousOwner,
+    PromotionWouldWait,
+    ResourceGaveUp,
+    ReturnsTo,
+    TargetLost,
+    ThresholdReached,
+    WaitedForOwner,
+    explained,
+)
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
-from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.groups import Group, Move, failover_delay_ms
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
@@ -64,7 +82,7 @@ from clussvc.state.paths.implied import (
 from clussvc.state.resources.dependency import graph_of, providers_closure
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.resources.unprotected_disks import describe_fence_wait
-from clussvc.state.result import Accepted
+from clussvc.state.result import Accepted, declared_name
 from clussvc.state.updates import AssignGroup, CancelMove, DenyFailover, OnlineResource, SetMaintenanceMode
 
 _RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
@@ -226,7 +244,8 @@ def _assign(draft: Draft, group: Group) -> None:
     starts.displace(draft, group, choice)
     because = choice.because
     if describe_wait(draft.config, group):
-        because += f"; it has waited {describe_delay(group)} for {draft.config.node_name(group.owner)} (FailoverDelay)"
+        waited = WaitedForOwner(node=draft.config.node_name(group.owner), delay_ms=failover_delay_ms(group))
+        because = explained(because, waited)
     draft.hosting.put(group, choice.node)
     draft.updates.append(
         AssignGroup(
@@ -254,7 +273,7 @@ def _choose_migration_target(draft: Draft, group: Group, move: Move) -> None:
     resources, away = draft.resources[group.id], frozenset((group.owner,))
     choice = choose_target(draft.config, group, move.cause, resources=resources, hosting=draft.hosting, exclude=away)
     if choice.node is not None:
-        draft.move(group, choice.node, move.cause, f"{move.because}; {choice.because}")
+        draft.move(group, choice.node, move.cause, explained(move.because, choice.because))
 
 
 def _requested_target(draft: Draft, group: Group) -> Choice | None:
@@ -285,11 +304,11 @@ def _previous_owner(draft: Draft, group: Group) -> Choice | None:
         # The placement rules may find a better node, or choose this one again.
         return None
     name = draft.config.node_name(group.owner)
-    because = f"{name} was also its previous owner"
+    because: str = PreviousOwner(node=name)
     if group.move is not None and group.move.cause in CONSTRAINT_CAUSES:
-        because = "it only had to stop, and will start there again"
+        because = OnlyStopped()
     if group.move is not None and group.move.to not in (None, group.owner):
-        because = f"{_lost_target(draft, group, group.move)}; it returns to {name}"
+        because = explained(_lost_target(draft, group, group.move), ReturnsTo(node=name))
     return Choice(node=group.owner, because=because)
 
 
@@ -309,7 +328,7 @@ def _blocked_by_maintenance(draft: Draft, group: Group) -> Choice | None:
     """
     sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
     reason = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
-    return Choice(node=None, because=f"the {reason}") if reason else None
+    return Choice(node=None, because=reason) if reason else None
 
 
 def _blocked_by_fence(draft: Draft, group: Group) -> Choice | None:
@@ -361,12 +380,12 @@ def _by_placement_rules(draft: Draft, group: Group) -> Choice:
     # Only a failure justifies displacing another group while the last owner has room.
     worse = worse or (bool(choice.displaced) and group.released_cause not in _FAILURES)
     if choice.node is not None and not (worse and _may_return(draft, group)):
-        return replace(choice, because=f"{reason}; {choice.because}")
+        return replace(choice, because=explained(reason, choice.because))
     if _may_return(draft, group):
         # The last owner is better than no owner, or than a node that clients cannot reach.
-        others = "no other node has room" if choice.displaced else choice.because
+        others = NoOtherRoom() if choice.displaced else choice.because
         name = draft.config.node_name(group.owner)
-        return replace(choice, node=group.owner, displaced=(), because=f"{reason}; {others}; it returns to {name}")
+        return replace(choice, node=group.owner, displaced=(), because=explained(reason, others, ReturnsTo(node=name)))
     # The last owner may still have room that a group of lower priority has taken meanwhile.
     return draft.choose(group, group.released_cause) if sent and needs_permission(draft.config, group) else choice
 
@@ -379,11 +398,11 @@ def _unowned_reason(draft: Draft, group: Group) -> str:
         return _lost_target(draft, group, group.move)
     owner = draft.config.nodes.get(group.owner) if group.owner is not None else None
     if owner is not None and not owner.up and group.released_cause is MoveCause.NODE_STOPPING:
-        return f"{owner.name} was stopped"
+        return OwnerWasStopped(node=owner.name)
     if group.move is not None:
         return group.move.because
     if owner is not None and not owner.up:
-        return f"{owner.name} went down"
+        return OwnerWentDown(node=owner.name)
     return group.released_because or group.released_cause.value
 
 
@@ -391,7 +410,7 @@ def _lost_target(draft: Draft, group: Group, move: Move) -> str:
     assert move.to is not None
     resources = draft.resources[group.id]
     reason = _obstacle(draft, group, move.to) or failed_network_nodes(draft.config, resources).get(move.to)
-    return f"{move.because}, but {reason}" if reason else move.because
+    return TargetLost(because=move.because, obstacle=reason) if reason else move.because
 
 
 def _answer_failover(draft: Draft, group: Group) -> None:
@@ -399,18 +418,18 @@ def _answer_failover(draft: Draft, group: Group) -> None:
     assert request is not None
     failed = draft.config.resources.get(request.resource)
     if failed is None or failed.group != group.id or not failed.persistent_state:
-        _deny(draft, group, f"{request.because}; but it is no longer wanted online")
+        _deny(draft, group, NoLongerWanted())
         return
     if reason := maintenance_reason(draft.config, group):
-        _deny(draft, group, f"{request.because}; but the {reason}")
+        _deny(draft, group, reason)
         return
     marks = (group.rollout, draft.config.groups[group.instance_of or group.id].rollout)
     if mark := next((mark for mark in draft.config.active_rollouts() if mark in marks), None):
-        _deny(draft, group, f"{request.because}; but operation {mark.operation} is trying it on this node")
+        _deny(draft, group, BeingTried(operation=mark.operation))
         return
     allowance = failover_allowance(group, draft.now_ms)
     if allowance.threshold_reached and not (allowance.allows(draft.now_ms) and _is_idle(draft, group, failed)):
-        _deny(draft, group, f"{request.because}; but {allowance.because}; it will be retried there")
+        _deny(draft, group, ThresholdReached(threshold=group.failover_threshold, period_h=group.failover_period_h))
         return
     choice = choose_target(
         draft.config,
@@ -421,11 +440,12 @@ def _answer_failover(draft: Draft, group: Group) -> None:
         exclude=frozenset((group.owner,)) if group.owner is not None else frozenset(),
     )
     if choice.node is None:
-        _deny(draft, group, f"{request.because}; but {choice.because}")
+        _deny(draft, group, choice.because)
     elif allowance.due_ms is not None and not allowance.allows(draft.now_ms):
         draft.wake_at(allowance.due_ms)
     else:
-        draft.move(group, choice.node, MoveCause.RESOURCE_FAILURE, f"{request.because}; {choice.because}")
+        cause = ResourceGaveUp(resource=declared_name(draft.config, failed))
+        draft.move(group, choice.node, MoveCause.RESOURCE_FAILURE, explained(cause, request.because, choice.because))
 
 
 def _is_idle(draft: Draft, group: Group, failed: Resource) -> bool:
@@ -437,7 +457,9 @@ def _is_idle(draft: Draft, group: Group, failed: Resource) -> bool:
     return all(each.id in below for each in resources if each.state is ResourceState.ONLINE)
 
 
-def _deny(draft: Draft, group: Group, because: str) -> None:
+def _deny(draft: Draft, group: Group, obstacle: str) -> None:
+    assert group.failover is not None
+    because = FailoverRefused(request=group.failover.because, obstacle=obstacle)
     draft.updates.append(DenyFailover(group=group.id, epoch=group.epoch, because=because, halt=False))
 
 
@@ -466,7 +488,7 @@ def _moves_for_promotion(draft: Draft, group: Group) -> bool:
     away = frozenset((group.owned,))
     choice = choose_target(draft.config, group, cause, resources=resources, hosting=draft.hosting, exclude=away)
     if choice.node is not None:
-        draft.move(group, choice.node, cause, f"{reason}; {choice.because}")
+        draft.move(group, choice.node, cause, explained(reason, choice.because))
     return choice.node is not None
 
 
@@ -481,7 +503,7 @@ def _leaves_delayed_promotion(draft: Draft, group: Group) -> bool:
     choice = draft.choose(group, MoveCause.OWNERS_CHANGED, exclude=frozenset(config.nodes.keys() - ready))
     if choice.node is None:
         return False
-    because = f"{delays[0]}, while {config.node_name(choice.node)} is in sync and has nothing left to apply"
+    because = PromotionWouldWait(delay=delays[0] or "", node=config.node_name(choice.node))
     draft.move(group, choice.node, MoveCause.OWNERS_CHANGED, because)
     return True
 
@@ -513,10 +535,10 @@ def _moves_for_network(draft: Draft, group: Group) -> bool:
     if not allowance.allows(draft.now_ms):
         draft.wake_at(allowance.due_ms)
     elif refuge is not None:
-        because = f"{lost[group.owner]}, which its dependent {group.name} needs"
+        because = DependentLostNetwork(loss=lost[group.owner], dependent=group.name)
         draft.move_together(*refuge, MoveCause.NETWORK_FAILURE, because)
     else:
-        draft.move(group, choice.node, MoveCause.NETWORK_FAILURE, f"{lost[group.owner]}; {choice.because}")
+        draft.move(group, choice.node, MoveCause.NETWORK_FAILURE, explained(lost[group.owner], choice.because))
     return True
 
 

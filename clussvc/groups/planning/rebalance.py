@@ -6,6 +6,7 @@ A group moves at most once, displaces nothing, and takes its firm local dependen
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Final
 
 from clussvc.groups.planning.constraints.colocation import with_followers
@@ -14,14 +15,14 @@ from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_policy import better_owners
 from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.constraints import HasRival, PrefersToRunWith
+from clussvc.model.facts.groups.reasons import NodeIsCrowded, NotOnPreferredNode, Rebalancing
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.constraints.dependencies import named
 from clussvc.state.resources.alternatives import is_idle
 from clussvc.state.updates import MoveGroup
-
-_REASON: Final = "rebalance: {reason}"
 
 Improvement = tuple[str, Iterable[NodeId]]
 """Why a group should leave its owner, and the nodes that would be better."""
@@ -37,7 +38,8 @@ def rebalance(config: Config, *, now_ms: int) -> list[MoveGroup]:
         for rule in _RULES:
             for group in groups:
                 _try_rule(draft, group, rule)
-    return [each for each in draft.updates if isinstance(each, MoveGroup)]
+    moves = (update for update in draft.updates if isinstance(update, MoveGroup))
+    return [replace(move, because=Rebalancing(because=move.because)) for move in moves]
 
 
 def _try_rule(draft: Draft, group: Group, rule: Callable[[Draft, Group, NodeId], Improvement | None]) -> None:
@@ -50,7 +52,7 @@ def _try_rule(draft: Draft, group: Group, rule: Callable[[Draft, Group, NodeId],
         return
     if (target := voluntary_target(draft, group, found[1], Purpose.BALANCE)) is not None:
         members = with_followers(draft.outlook, group)
-        draft.move_together(members, target, MoveCause.FAILBACK, found[0], template=_REASON)
+        draft.move_together(members, target, MoveCause.FAILBACK, found[0])
 
 
 def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
@@ -58,7 +60,7 @@ def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvem
     if not better:
         return None
     listed = not better.isdisjoint(group.preferred_owners)
-    return "it is not on its best available preferred owner" if listed else "it is not in its preferred site", better
+    return NotOnPreferredNode(is_site=not listed), better
 
 
 def _exceeds_limit(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
@@ -70,7 +72,7 @@ def _breaks_anti_affinity(draft: Draft, group: Group, owner: NodeId) -> Improvem
     other = draft.hosting.anti_affinity_conflict(group, owner, started_only=True)
     if other is None or draft.config.groups[other] in with_followers(draft.outlook, group):
         return None
-    return f"it has anti-affinity with {draft.config.groups[other].name}", conflict_free_nodes(draft, group)
+    return HasRival(rival=draft.config.groups[other].name), conflict_free_nodes(draft, group)
 
 
 def _misses_provider(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
@@ -78,7 +80,7 @@ def _misses_provider(draft: Draft, group: Group, owner: NodeId) -> Improvement |
         offers = draft.outlook.offers(provider)
         if provider.persistent_state and not provider.waiting and owner not in offers:
             nodes = [each for each in conflict_free_nodes(draft, group) if each in offers]
-            return f"it prefers to run together with {provider.name}", nodes
+            return PrefersToRunWith(group=provider.name), nodes
     return None
 
 
@@ -87,7 +89,7 @@ def _is_crowded(draft: Draft, group: Group, owner: NodeId) -> Improvement | None
         return None
     load, size = draft.outlook.load, len(with_followers(draft.outlook, group))
     lighter = [each for each in conflict_free_nodes(draft, group) if load[each][0] + size < load[owner][0]]
-    return (f"{draft.config.node_name(owner)} runs more groups than the new node", lighter) if lighter else None
+    return (NodeIsCrowded(node=draft.config.node_name(owner)), lighter) if lighter else None
 
 
 def _has_unstable_owner(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:

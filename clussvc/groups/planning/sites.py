@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateOutsideSite, ManualSiteFailover, NodeChosen
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.sites import nodes_in_site, preferred_site_of, same_site, site_names, site_of
@@ -30,11 +31,11 @@ def site_obstacle(config: Config, group: Group, node: NodeId) -> str | None:
     if not is_manual(group) or not group.epoch or _was_sent_to(config, group, node):
         return None
     if group.owner is None or group.owner not in config.nodes:
-        return f"its owner was evicted, and {_MANUAL}"
+        return ManualSiteFailover()
     site = site_of(config.nodes[group.owner])
     if not site or node in nodes_in_site(config, site):
         return None
-    return f"it does not leave site {site} by itself, because {_MANUAL}"
+    return ManualSiteFailover(site=site)
 
 
 def _was_sent_to(config: Config, group: Group, node: NodeId) -> bool:
@@ -46,11 +47,11 @@ def _was_sent_to(config: Config, group: Group, node: NodeId) -> bool:
     return group.move.cause is MoveCause.ADMIN and group.move.to == node
 
 
-def manual_move_command(config: Config, group: Group, able: Iterable[NodeId]) -> str:
-    """Return the command that moves the group to the first of these nodes that only its SiteFailover rules out."""
+def manual_move_target(config: Config, group: Group, able: Iterable[NodeId]) -> str:
+    """Return the name of the first of these nodes that only the group's SiteFailover rules out."""
     for node in able:
         if site_obstacle(config, group, node) is not None:
-            return command("group", "move", group.name, config.node_name(node))
+            return config.node_name(node)
     return ""
 
 
@@ -58,7 +59,9 @@ def manual_failover_wait(config: Config, group: Group, able: Collection[NodeId])
     """Return the cause and the next step if all nodes that could take a released group are in other sites."""
     if not able or not all(site_obstacle(config, group, node) for node in able):
         return None
-    step = f"To start it in another site: {manual_move_command(config, group, able)}"
+    step = (
+        f"To start it in another site: {command('group', 'move', group.name, manual_move_target(config, group, able))}"
+    )
     if group.owner is None or group.owner not in config.nodes:
         return f"its owner was evicted, and {_MANUAL}", step
     return f"no node in site {site_of(config.nodes[group.owner])} can take it, and {_MANUAL}", step
@@ -81,15 +84,19 @@ def outside_best_site(
     for site in order:
         inside = nodes_in_site(config, site) if site else frozenset()
         if any(node in eligible and node not in failed for node in inside):
-            return {node: f"{config.node_name(node)} is not in site {site}" for node in eligible if node not in inside}
+            return {
+                node: CandidateOutsideSite(node=config.node_name(node), site=site)
+                for node in eligible
+                if node not in inside
+            }
     return {}
 
 
-def site_remark(config: Config, group: Group, node: NodeId) -> str:
-    """Return the words that follow "the only node" if the candidates were narrowed to the chosen node's site."""
+def with_site(config: Config, group: Group, node: NodeId, chosen: NodeChosen) -> NodeChosen:
+    """Return the reason for a choice among the candidates in the chosen node's site."""
     site = site_of(config.nodes[node])
     preferred = site.casefold() == preferred_site_of(config, group).casefold()
-    return f" in {'the preferred ' if preferred else ''}site {site}"
+    return chosen.with_fields(site=site, is_preferred_site=preferred)
 
 
 def describe_site_policy(config: Config, group: Group) -> list[str]:

@@ -17,6 +17,7 @@ from clussvc.groups.planning.failover_policy import failover_allowance
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import StartOverdue, explained
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -99,9 +100,8 @@ def move_unstarted(
         if choice.node is None:
             continue
         hosting.put(group, choice.node)
-        because = (
-            f"{config.node_name(group.owned)} did not start it within {START_TIMEOUT_MS // 1000} s; {choice.because}"
-        )
+        overdue = StartOverdue(node=config.node_name(group.owned), limit_ms=START_TIMEOUT_MS)
+        because = explained(overdue, choice.because)
         move = MoveGroup(
             group=group.id,
             to=choice.node,

@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.reporting.waits import is_blocked, wait_of
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import explained
+from clussvc.model.facts.groups.waits import AwaitsDependentStops, AwaitsOwner, AwaitsResourceStops, RunsInInstances
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -23,6 +25,7 @@ from clussvc.state.instances import resource_instances
 from clussvc.state.resources.alternatives import without_spares
 from clussvc.state.resources.group_state import group_state
 from clussvc.state.resources.unprotected_disks import describe_fence_wait
+from clussvc.state.result import declared_name
 
 PARALLEL = "(parallel)"
 """Shown instead of a node name for a group or resource that runs on several nodes."""
@@ -114,7 +117,7 @@ def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
         node=PARALLEL,
         moving=not group.released or any(_moving(config, each) for each in instances),
         halted=any(each.halted for each in instances),
-        because=f"it runs in {len(instances)} instances",
+        because=RunsInInstances(instances=len(instances)),
         resources=members,
     )
 
@@ -159,17 +162,18 @@ def _placement_reason(config: Config, group: Group, resources: Iterable[Resource
     if (waiting := wait_of(config, group)) is not None:
         return waiting.because
     if fence_wait := describe_fence_wait(config, group):
-        return f"{group.released_because}; {fence_wait}"
+        return explained(group.released_because, fence_wait)
     if group.released:
         wait = describe_wait(config, group)
-        if wait and any(check_can_own(config, group, node) is None for node in config.nodes):
-            return f"{group.released_because}; {wait}, or until it is moved by hand"
+        if isinstance(wait, AwaitsOwner) and any(check_can_own(config, group, node) is None for node in config.nodes):
+            return explained(group.released_because, wait.with_fields(can_be_moved=True))
         return group.released_because
     if group.move is None and group.failover is None:
         return group.placed_because
     reason = group.move.because if group.move is not None else group.failover.because if group.failover else ""
-    left = [resource.name for resource in resources if resource.state is not ResourceState.OFFLINE]
-    waits = f"{config.node_name(group.owned)} has to take {', '.join(left)} offline first" if left else ""
-    if first := ", ".join(each.name for each in stopping_dependents(config, group)):
-        waits = f"its dependent groups have to stop first: {first}"
-    return "; ".join(filter(None, (reason, waits)))
+    if dependents := tuple(dependent.name for dependent in stopping_dependents(config, group)):
+        return explained(reason, AwaitsDependentStops(groups=dependents))
+    left = tuple(
+        declared_name(config, resource) for resource in resources if resource.state is not ResourceState.OFFLINE
+    )
+    return explained(reason, AwaitsResourceStops(node=config.node_name(group.owned), resources=left) if left else "")

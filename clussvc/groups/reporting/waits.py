@@ -9,8 +9,9 @@ from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import NoNodeWithoutInstance, obstacles_of
+from clussvc.model.facts.groups.reasons import explained
 from clussvc.model.ids import GroupId
-from clussvc.model.messages import bare_reason
 from clussvc.model.objects.groups import Group
 from clussvc.state.checks.eligibility import check_can_own
 from clussvc.state.constraints.capacity import needs_permission
@@ -63,7 +64,7 @@ def planned_waits(config: Config, now_ms: int) -> Mapping[GroupId, Wait]:
         planned = plan(config, now_ms=now_ms)
         found = {key: Wait(because=text, blocked=False) for key, text in planned.waiting.items()}
         for each in planned.blocked:
-            found.setdefault(each.group, Wait(because=bare_reason(each.because), blocked=True))
+            found.setdefault(each.group, Wait(because=obstacles_of(each.because), blocked=True))
         known = _last = config, now_ms, found
     return known[2]
 
@@ -79,7 +80,7 @@ def stranded_reason(config: Config, group: Group) -> str | None:
     for node in config.nodes.values():
         if node.joining or check_can_own(config, group, node.id, allow_paused=node.id == group.owner) is None:
             return None
-    return "; ".join(filter(None, _rejections(config, group))) or "every node already has an instance"
+    return explained(*filter(None, _rejections(config, group))) or NoNodeWithoutInstance()
 
 
 def is_unplaceable(config: Config, group: Group) -> bool:

@@ -9,7 +9,7 @@ Without a majority of the voters, no decisions are made and every owner stops it
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import assert_never
 
@@ -19,13 +19,21 @@ from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
-from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
+from clussvc.groups.reporting.steps import step_of
 from clussvc.groups.resources.restart_policy import RestartVerdict, decide
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import obstacles_of
+from clussvc.model.facts.groups.reasons import MovedBy, ResourceGaveUp
+from clussvc.model.facts.groups.simulation import (
+    FailoverWouldWait,
+    GroupOutcome,
+    GroupWouldStart,
+    InstancesRemain,
+    ResourceWouldFail,
+)
 from clussvc.model.facts.nodes.down import HandedOver
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.messages import bare_reason
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
@@ -40,7 +48,7 @@ from clussvc.state.instances import resource_instances
 from clussvc.state.nodes.fence_levels import fence_levels, verified_levels
 from clussvc.state.nodes.majority import is_majority, votes_needed
 from clussvc.state.nodes.non_voters import is_non_voter
-from clussvc.state.result import with_resources
+from clussvc.state.result import declared_name, parent_name, with_resources
 from clussvc.state.updates import (
     AllowStart,
     MoveGroup,
@@ -59,14 +67,6 @@ ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
 """Maximum number of rounds of planner and owners, enough to stop and start the longest chain of dependencies. Exceeding
 the limit is reported as a loop.
 """
-
-_SHOWN_EVENTS = frozenset(
-    (
-        *("node.down", "node.up", "node.paused", "node.resumed", "cluster.quorum", "cluster.witness"),
-        *("group.moved", "group.placed", "group.failover_denied", "group.stopping"),
-    )
-)
-"""The events of ``apply`` that are shown as steps. The others are intermediate."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -144,6 +144,8 @@ class OwnerChange:
     group: str
     before: str | None
     after: str | None
+    others_remain: bool = False
+    """The group is an instance that is lost with its node, and ``WhatIf.remaining`` counts the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -161,6 +163,8 @@ class WhatIf:
     """The number of groups whose owner would not change."""
     blocked: tuple[str, ...] = ()
     """The groups that no node could take, and why."""
+    remaining: tuple[str, ...] = ()
+    """How many instances remain of each parallel group that would lose some with their nodes."""
     later: tuple[str, ...] = ()
     """The failbacks that would follow when a failback window opens."""
     doubts: tuple[str, ...] = ()
@@ -202,19 +206,15 @@ class _Simulation:
             request=RequestId(f"supposed {self.count}"), proposer=NodeId(0), at_ms=self.now_ms, update=update
         )
         applied = apply(self.config, proposal)
+        self.steps += filter(None, (step_of(record, self.config, applied.config) for record in applied.records))
         self.config = applied.config
-        self.steps += [
-            conditional(record)
-            for record in applied.records
-            if record.name in _SHOWN_EVENTS or record.name.endswith(".hold")
-        ]
         if isinstance(update, AllowStart) and applied.refusal is None:
             group = self.config.groups[update.group]
             self.started.append(group.id)
-            if after := ", ".join(group.firm_dependencies + group.firm_local_dependencies):
-                self.steps.append(
-                    f"Group {group.name} would start on {self.config.node_name(group.owned)} after {after}."
-                )
+            if providers := group.firm_dependencies + group.firm_local_dependencies:
+                parent = parent_name(self.config, group)
+                node = self.config.node_name(group.owned)
+                self.steps.append(GroupWouldStart(group=group.name, instance_of=parent, node=node, providers=providers))
         return applied.refusal
 
 
@@ -258,8 +258,10 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         return Projection(what_if=outage, config=simulation.config)
     restarting = [each.id for each in simulation.config.resources.values() if each.restarting]
     _settle(simulation)
-    changes = tuple(_changes(config, simulation.config))
     final = plan(simulation.config, now_ms=now_ms)
+    blocked = {stuck.group: stuck.because for stuck in final.blocked}
+    lost, remaining = _lost_instances(simulation.config, blocked)
+    changes = tuple(_changes(config, simulation.config, lost))
     what_if = WhatIf(
         event=event,
         quorum=quorum,
@@ -267,8 +269,11 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         changes=changes,
         unchanged=_count(config) - len(changes),
         blocked=tuple(
-            f"{simulation.config.groups[one.group].name}: {bare_reason(one.because)}." for one in final.blocked
+            GroupOutcome(group=simulation.config.groups[key].name, because=obstacles_of(because))
+            for key, because in blocked.items()
+            if key not in lost
         ),
+        remaining=tuple(remaining),
         later=tuple(_pending_failbacks(simulation.config, now_ms)) if final.next_ms is not None else (),
         doubts=tuple(readiness_warnings(config, simulation.config)),
         failed_before=tuple(failure_warnings(config, simulation.config, now_ms).values()),
@@ -278,7 +283,7 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
     return Projection(
         what_if=what_if,
         config=with_resources(simulation.config, marked),
-        blocked={one.group: one.because for one in final.blocked},
+        blocked=blocked,
         started=tuple(simulation.started),
     )
 
@@ -416,7 +421,7 @@ def _join_node(simulation: _Simulation, node: Node) -> str | None:
 def _move(simulation: _Simulation, group: Group, to: NodeId | None) -> str | None:
     if to is not None and to == group.owned and group.move is None:
         return f"{simulation.config.node_name(to)} already owns {group.name}."
-    because = "an administrator moved it"
+    because = MovedBy(who="an administrator")
     return _refused(simulation.do(MoveGroup(group=group.id, to=to, cause=MoveCause.ADMIN, because=because)))
 
 
@@ -430,6 +435,7 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
         return f"Group {group.name} has no owner, so none of its resources can fail."
     if not resource.persistent_state:
         return f"{resource.name} is set to be offline, so it cannot fail."
+    name = declared_name(simulation.config, resource)
     owner = simulation.config.node_name(group.owned)
     decision = decide(
         action=resource.restart_action,
@@ -438,7 +444,7 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
         restarts_ms=[simulation.now_ms] * resource.restart_threshold,
         now_ms=simulation.now_ms,
     )
-    simulation.steps.append(f"Resource {resource.name} would fail on {owner}: {decision.because}.")
+    simulation.steps.append(ResourceWouldFail(resource=name, node=owner, because=decision.because))
     if exception := describe_unproven(simulation.config.resources[resource.id]):
         simulation.steps.append(exception)
     _interrupt_dependents(simulation, resource, ResourceState.FAILED)
@@ -450,7 +456,7 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
                 group=group.id,
                 epoch=group.epoch,
                 resource=resource.id,
-                because=f"{resource.name} failed",
+                because=ResourceGaveUp(resource=name),
                 at_ms=simulation.now_ms,
             )
         )
@@ -532,9 +538,7 @@ def _settle(simulation: _Simulation) -> None:
         updates: list[Update] = [*planned.updates] or [*owner_updates(simulation.config)]
         waits = any(group.failover is not None and group.move is None for group in simulation.config.groups.values())
         if not updates and waits and planned.next_ms is not None:
-            simulation.steps.append(
-                f"The next failover would be delayed for {-(-(planned.next_ms - simulation.now_ms) // 1000)} s."
-            )
+            simulation.steps.append(FailoverWouldWait(left_ms=planned.next_ms - simulation.now_ms))
             simulation.now_ms = planned.next_ms
         elif not updates:
             return
@@ -549,7 +553,22 @@ def _count(config: Config, *, ownerless: bool = False) -> int:
     return sum(group.owned is None for group in groups) if ownerless else len(groups)
 
 
-def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
+def _lost_instances(config: Config, blocked: Container[GroupId]) -> tuple[set[GroupId], list[InstancesRemain]]:
+    """Return the instances that only lack their node while others go on, and how many remain of each group."""
+    lost: set[GroupId] = set()
+    remaining = []
+    down = {node.id for node in config.nodes.values() if not node.up}
+    for parent in config.parallel_groups:
+        instances = config.instances_of(parent.id)
+        gone = [instance.id for instance in instances if instance.id in blocked and instance.owner in down]
+        left = sum(instance.owned is not None and instance.id not in blocked for instance in instances)
+        if gone and left:
+            lost.update(gone)
+            remaining.append(InstancesRemain(group=parent.name, remaining=left, total=len(instances)))
+    return lost, remaining
+
+
+def _changes(before: Config, after: Config, lost: Container[GroupId]) -> Iterator[OwnerChange]:
     """Yield the owner changes. An instance that was being removed may be gone afterwards, and then has no owner."""
     for group in before.groups.values():
         old = group.owned
@@ -559,14 +578,15 @@ def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
                 group=group.name,
                 before=before.node_name(old) if old is not None else None,
                 after=after.node_name(new) if new is not None else None,
+                others_remain=group.id in lost,
             )
 
 
-def readiness_warnings(before: Config, after: Config) -> Iterator[str]:
+def readiness_warnings(before: Config, after: Config) -> Iterator[GroupOutcome]:
     """Yield the readiness problems of the nodes that would receive groups."""
     for group, node in new_owners(before, after).items():
         if reason := unready_nodes(after, after.resources_of(group)).get(node):
-            yield f"{after.groups[group].name}: {reason}."
+            yield GroupOutcome(group=after.groups[group].name, because=reason)
 
 
 def failure_warnings(before: Config, after: Config, now_ms: int, *, starts_only: bool = False) -> dict[str, str]:
@@ -596,4 +616,4 @@ def _pending_failbacks(config: Config, now_ms: int) -> Iterator[str]:
     for group in config.groups.values():
         found = failback(config, group, resources=resources[group.id], hosting=hosting, now_ms=now_ms)
         if found is not None and found.opens_ms is not None:
-            yield f"{group.name}: {found.because}."
+            yield GroupOutcome(group=group.name, because=found.because)

@@ -29,6 +29,8 @@ from clussvc.model.facts.changes.resources import (
     ResourceWantedOnline,
 )
 from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.groups.candidates import CandidateLostNetwork
+from clussvc.model.facts.groups.constraints import ConditionUnmet, ProviderPartlyOffline, ProviderUnavailable
 from clussvc.model.facts.groups.events import (
     FailoverWanted,
     GroupCreated,
@@ -39,6 +41,7 @@ from clussvc.model.facts.groups.events import (
     GroupWantedOffline,
     GroupWantedOnline,
 )
+from clussvc.model.facts.groups.farms import FarmHealthIs
 from clussvc.model.facts.groups.reasons import (
     BecomingParallel,
     ClusterIsNew,
@@ -77,6 +80,27 @@ class _Clauses:
         return "; ".join(map(write_quoted, fact.clauses))
 
 
+_PROVIDER_STATES: Final = {
+    "absent": "does not run",
+    "offline": "is set to offline",
+    "empty": "has no enabled resource to run",
+    "blocked": "cannot start",
+    "stalled": "cannot start",
+    "failed": "has failed",
+    "moving": "is moving or restarting",
+    "starting": "is not online yet",
+    "unsettled": "is not fully online yet",
+    "online": "is online",
+    "lost-node": "has lost its node",
+    "restarting": "is restarting",
+    "stopping": "has to stop",
+    "leaving": "is moving",
+}
+_UNAVAILABLE_PROVIDERS: Final = [
+    Sentence(ProviderUnavailable, f"it depends on {{provider}}, which {phrase}{where}", {"state": state, **fixed})
+    for state, phrase in _PROVIDER_STATES.items()
+    for where, fixed in (("", {"node": ""}), (" on {node:word}", {}))
+]
 _REASONS: Final = (
     "MoveGroup.because AssignGroup.because GroupReleased.because Move.because Group.placed_because "
     "Group.released_because"
@@ -90,7 +114,16 @@ SENTENCES: Final[Mapping[str, Sequence[Wording]]] = {
         _Clauses(),
         Sentence(OwnerWentDown, "{node:word} went down"),
         Sentence(OwnerWasStopped, "{node:word} was stopped"),
+        Sentence(CandidateLostNetwork, "{node:word} has lost {network} ({because})"),
         # ``apply`` stores these.
+        *_UNAVAILABLE_PROVIDERS,
+        Sentence(ProviderPartlyOffline, "it depends on {provider}, whose resource {resource} is set to offline"),
+        Sentence(
+            ConditionUnmet,
+            "{node:word} does not meet the condition {condition} ({attribute:word} is not set)",
+            {"value": ""},
+        ),
+        Sentence(ConditionUnmet, "{node:word} does not meet the condition {condition} ({attribute:word} is {value})"),
         Sentence(ClusterIsNew, "the cluster was created"),
         Sentence(GroupIsNew, "the group was created", {"node": ""}),
         Sentence(GroupIsNew, "the group was created on {node}"),
@@ -233,6 +266,11 @@ def _maintenance_set(record: Record, _: Read) -> Record:
     return _with_message(record, fact)
 
 
+def _farm_health(record: Record, _: Read) -> Record:
+    health = record.because.removeprefix("the health of the farm is ")
+    return replace(record, because=FarmHealthIs(health=health, has_failed=health == "failed").with_text(record.because))
+
+
 def _properties_set(fact: type[PropertiesSet]) -> _ReadEvent:
     def read(record: Record, _: Read) -> Record:
         own = [change for change in record.changes if (change.kind, change.object) == (record.kind, record.object)]
@@ -272,6 +310,7 @@ EVENTS: Final[Mapping[str, _ReadEvent]] = {
     "resource.moved": _resources_moved,
     "resource.wanted_online": _resource_wanted_online,
     "resource.wanted_offline": _resource_wanted_offline,
+    "nlb.health": _farm_health,
     "cluster.undo": _by(Sentence(ChangeUndone, "Change {change:number} was undone.")),
     "cluster.properties": _properties_set(ClusterPropertiesSet),
     "node.properties": _properties_set(NodePropertiesSet),

@@ -10,10 +10,10 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import InMaintenance
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
-from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.tags import tag_of
 
 MAINTENANCE_S_MAX: Final = 7 * 86_400
@@ -44,16 +44,15 @@ def maintenance_reason(config: Config, group: Group) -> str:
 def describe_maintenance(config: Config, key: str) -> str:
     """Describe one maintenance period. Empty if its object no longer exists."""
     target = maintenance_target(config, key)
-    left = (
-        f" (about {format_duration(config.holds_left[key])} more)" if config.holds_left.get(key, 0) >= 120_000 else ""
-    )
-    return (
-        f"{key.partition('/')[0]} {target.name} is in maintenance mode until {format_time(config.holds[key])}{left}"
-        if target
-        else ""
+    if target is None:
+        return ""
+    kind = key.partition("/")[0]
+    return InMaintenance(
+        kind=kind, object=target.name, until_ms=config.holds[key], left_ms=config.holds_left.get(key, 0)
     )
 
 
 def describe_all_maintenance(config: Config) -> list[str]:
     """Return one sentence for each maintenance period."""
-    return [f"The {description}." for key in sorted(config.holds) if (description := describe_maintenance(config, key))]
+    periods = (describe_maintenance(config, key) for key in sorted(config.holds))
+    return [f"{period[:1].upper()}{period[1:]}." for period in periods if period]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from itertools import dropwhile
 from typing import Any, Final, Literal, get_args
@@ -22,6 +22,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability, State, Syntax, Unit
+from clussvc.model.security.mask import MASK
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 from clussvc.model.user_input import units
 from clussvc.model.user_input.foreign_keys import hint_for
@@ -299,8 +300,13 @@ def missing_values(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -
     return tuple(f"{name} is required by the type {display_name(info.name)} and is not set" for name in missing)
 
 
-def check_kinds(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """Return a message for each unknown name, wrong kind or number out of range."""
+def check_kinds(
+    info: TypeDeclaration, values: Mapping[str, PropertyValue], marked: Container[str] = ()
+) -> tuple[str, ...]:
+    """Return a message for each unknown name, wrong kind or number out of range.
+
+    None of them quotes a secret. ``marked`` has the case-folded names that an administrator has marked as secret.
+    """
     problems: list[str] = []
     unknown = {} if info.extensible else _unknown_names(info, values)
     for name, value in values.items():
@@ -308,10 +314,17 @@ def check_kinds(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> t
         if known is None:
             problems += [unknown[name]] if name in unknown else []
         elif not _has_kind(value, known.kind):
-            problems.append(f"{known.name} is {value!r}; it must be {_KIND_NAMES[known.kind]}")
+            shown = MASK if _is_secret(known, marked) else value
+            problems.append(f"{known.name} is {shown!r}; it must be {_KIND_NAMES[known.kind]}")
         elif isinstance(value, int) and not known.minimum <= value <= known.maximum:
-            problems.append(_out_of_range(known, value, info.unit_of(known)))
+            problems.append(_out_of_range(known, value, info.unit_of(known), is_secret=_is_secret(known, marked)))
     return tuple(problems)
+
+
+def _is_secret(known: PropertyInfo, marked: Container[str]) -> bool:
+    from clussvc.model.security.secrets import looks_secret  # It compiles long patterns.
+
+    return known.secret or known.name.casefold() in marked or looks_secret(known.name)
 
 
 def _unknown_names(info: TypeDeclaration, names: Iterable[str]) -> dict[str, str]:
@@ -340,17 +353,17 @@ def _unknown_names(info: TypeDeclaration, names: Iterable[str]) -> dict[str, str
     return messages
 
 
-def _out_of_range(known: PropertyInfo, value: int, unit: str) -> Message:
+def _out_of_range(known: PropertyInfo, value: int, unit: str, *, is_secret: bool) -> Message:
     shown, least, most = (
         units.exact(number, unit) if unit else str(number) for number in (value, known.minimum, known.maximum)
     )
     return Message(
         "{name} is {shown}; it must be in the range {allowed}",
         name=known.name,
-        value=value,
+        value=MASK if is_secret else value,
         minimum=known.minimum,
         maximum=known.maximum,
-        shown=shown,
+        shown=repr(MASK) if is_secret else shown,
         allowed=f"{least}..{most}",
     )
 

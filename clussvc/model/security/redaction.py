@@ -1,6 +1,6 @@
 """Redaction (secret masking): removes secrets from messages, log lines and program output.
 
-A secret is found in two ways. *By pattern* means by its position in a URL, a command line or one of our own messages.
+A secret is found in two ways. *By pattern* means by its position in a URL or a command line.
 *By value* means by comparison with the secrets that the cluster knows. Text that a caller with a lower role can choose
 must only be redacted by pattern. Otherwise the caller could submit a guessed secret and see from the mask that the
 guess is right.
@@ -11,7 +11,7 @@ from __future__ import annotations
 import itertools
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
@@ -20,7 +20,7 @@ from clussvc.model.facts.fact import masked_fact
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
 from clussvc.model.security.file_secrets import passwords_in, texts_of_file
-from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret, masked_text, spans_in
+from clussvc.model.security.secrets import MASK, embedded_secrets, masked_text, spans_in
 from clussvc.model.security.value_search import (
     LENGTH_MIN,
     WORD_BELOW,
@@ -43,26 +43,6 @@ CLEAN_LENGTH_MAX: Final = 300
 redacted both for the service log and for the history.
 """
 
-_QUOTED: Final = r"""(?:'(?:[^'\\]|\\.)*(?:'|$)|"(?:[^"\\]|\\.)*(?:"|$)|-?\d+)"""
-_NAME: Final = r"(?P<name>[\w.-]{1,255})"
-_SENTENCES: Final = tuple(
-    (hint, re.compile(pattern))
-    for hint, pattern in (
-        (" to ", rf"(?<=[:,] ){_NAME} (?:from (?P<old>{_QUOTED}) )?to (?P<new>{_QUOTED})"),
-        (" removed (", rf"(?<=[:,] ){_NAME} removed \(it was (?P<old>{_QUOTED})"),
-        (
-            " as the change",
-            rf"Property {_NAME} of .{{1,300}}? is (?P<old>not set|['\"(\d].{{0,70}}), not (?P<new>.{{1,70}}) as the "
-            "change",
-        ),
-        (" is a path ", rf"Property {_NAME} of .{{1,300}}?: (?P<new>{_QUOTED}) is a path of another system"),
-        (" is none", rf"Property {_NAME} of .{{1,300}}?: it holds a number, and (?P<new>{_QUOTED}) is none"),
-        ("; it must ", rf"(?<=[:;] ){_NAME} is (?P<new>{_QUOTED}|\(.{{0,999}}?\)); it must "),
-    )
-)
-"""Our own sentences that quote a property value. Stored logs contain them. Each pattern follows a text that all its
-matches contain.
-"""
 _NEVER_ESCAPED: Final = re.compile(r"[A-Za-z0-9_.-]+")
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
 STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "pid"})
@@ -70,7 +50,7 @@ STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_i
 
 
 class Redactor:
-    """Redacts by pattern and by the given ``values``. ``names`` lists additional secret properties."""
+    """Redacts by pattern and by the given ``values``. ``names`` lists the properties that are marked secret."""
 
     def __init__(self, values: Iterable[str] = (), names: Iterable[str] = ()) -> None:
         self.values = frozenset(values)
@@ -94,11 +74,7 @@ class Redactor:
         """Mask the secrets that are recognisable by their position in the text."""
         if text in self._clean:
             return text
-        masked = text
-        for hint, pattern in _SENTENCES:
-            if hint in masked:
-                masked = pattern.sub(self._sentence, masked)
-        masked = TOKEN_PATTERN.sub(MASK, masked_text(masked))
+        masked = TOKEN_PATTERN.sub(MASK, masked_text(text))
         if masked == text and len(text) <= CLEAN_LENGTH_MAX:
             if len(self._clean) >= CLEAN_TEXTS_MAX:
                 self._clean.clear()
@@ -150,9 +126,12 @@ class Redactor:
         secrets = merged(secrets)
         return [masked_part(text, secrets, start, end) for start, end in itertools.pairwise(cuts)]
 
-    def log_line(self, line: str) -> str:
-        """Redact a line of the service log, keeping it well-formed."""
-        clean = self.by_pattern if f" {USER_TEXT}=True" in line else self.redact
+    def log_line(self, line: str, first: Callable[[str], str] = str) -> str:
+        """Redact a line of the service log, keeping it well-formed. ``first`` is applied to each text before that."""
+        redact = self.by_pattern if f" {USER_TEXT}=True" in line else self.redact
+
+        def clean(text: str) -> str:
+            return redact(first(text))
 
         def field(match: re.Match[str]) -> str:
             name, written = match.groups()
@@ -167,15 +146,16 @@ class Redactor:
         # The last field of a line that was cut off has no closing quote.
         return clean(line) if line.endswith("...") else _LOG_FIELD.sub(field, line)
 
-    def _sentence(self, match: re.Match[str]) -> str:
-        text, name = match[0], match["name"]
-        if name.casefold() not in self.names and not looks_secret(name):
-            return text
-        for group in ("new", "old"):
-            if match.groupdict().get(group) not in (None, "not set"):
-                start, end = (at - match.start() for at in match.span(group))
-                text = f"{text[:start]}{MASK!r}{text[end:]}"
-        return text
+
+def without_quoted_values(problem: str, secrets: Iterable[PropertyValue]) -> str:
+    """Mask these values where the objection to a property quotes them, however short they are."""
+    masked = str(problem)
+    for value in secrets:
+        if isinstance(value, int):
+            masked = re.sub(rf"(?<![\w.]){value}(?!\w|\.[\d.])", repr(MASK), masked)
+        elif value:
+            masked = masked.replace(repr(value), repr(MASK))
+    return problem if masked == problem else masked
 
 
 def without_secrets(text: str, secrets: Iterable[str] = ()) -> str:

@@ -13,8 +13,3 @@ LINK_RECOVERED: Final = "A link fault has ended"
 def is_link_recovery(message: str) -> bool:
     """Return whether an event about a link fault reports its end."""
     return message.startswith(LINK_RECOVERED)
-
-
-def is_step_of(group: str, step: str) -> bool:
-    """Return whether a step of a simulation, which is a reworded event, is about that group."""
-    return step.startswith(f"Group {group} would ")

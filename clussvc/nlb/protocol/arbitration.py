@@ -24,7 +24,6 @@ from typing import Final
 from clussvc.model.ids import HostId
 from clussvc.nlb.protocol.messages import ArbitrationClaim, ClaimAnswered, ClaimVerdict, SendClaim
 
-REMEDY: Final = "Check the switch ports of the hosts, and that they pass EtherType 0x886F and an MTU of 1280."
 REPEAT_MS: Final = 1_000
 """Interval at which a claim is repeated when it was refused, got no answer, or could not be delivered."""
 RETRY_MS: Final = 50

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.model.facts.groups.farms import name_hosts
 from clussvc.model.ids import HostId
 from clussvc.nlb.protocol.agreement import Agreement, HostStatement
-from clussvc.nlb.protocol.history import name_hosts
 from clussvc.nlb.protocol.misconfiguration import ConvergenceCause
 from clussvc.nlb.protocol.peers import PeerSelection
 

@@ -59,6 +59,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import assert_never
 
+from clussvc.model.facts.groups.farms import HostDrained, HostReloaded, HostStarted, HostStopped, HostWasSilent
 from clussvc.model.reports import Severity
 from clussvc.nlb.bucket_map import NOBODY
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState
@@ -298,7 +299,7 @@ class Convergence:
             self._sender.send_if_due(now_ms, running=False)
         local.configure(cluster, host)
         self._negotiation.withdraw()
-        self._recorder.log_event(36, "nlb.reloaded", f"The parameters of host {local.id} were reloaded.")
+        self._recorder.log_event(36, HostReloaded(host=local.id))
 
     def _judge(self, claim: ArbitrationClaim, now_ms: int) -> ClaimVerdict:
         """Return the verdict on a claim, after giving up this host's map if it is a grant."""
@@ -369,8 +370,7 @@ class Convergence:
         self._update_table()
         if not self._is_drained():
             return False
-        message = f"Host {self._local.id} has finished draining and stops: no connections are left."
-        self._recorder.log_event(6, "nlb.stopped", message)
+        self._recorder.log_event(6, HostDrained(host=self._local.id))
         self._participation.finish_drainstop()
         self._start_or_leave(now_ms)
         return True
@@ -434,7 +434,7 @@ class Convergence:
             # against isolation.
             self._isolation.last_heartbeat_ms = now_ms
         self._negotiation.convergences = 0
-        self._recorder.log_event(5, "nlb.started", f"Cluster mode started with host id {self._local.id}.")
+        self._recorder.log_event(5, HostStarted(host=self._local.id))
         self._negotiation.begin(now_ms, "this host is starting")
 
     def _leave(self, now_ms: int, reason: str) -> None:
@@ -450,7 +450,7 @@ class Convergence:
         else:
             self._sender.rate.leave(now_ms)
         self._recorder.add_history(now_ms, "left", self._local.handover.generation, (), reason)
-        self._recorder.log_event(6, "nlb.stopped", f"Cluster mode stopped on host {self._local.id}: {reason}.")
+        self._recorder.log_event(6, HostStopped(host=self._local.id, because=reason))
 
     def _drop_map(self) -> None:
         """Stop taking traffic, and continue as a new incarnation without grants or promises."""
@@ -472,13 +472,7 @@ class Convergence:
         rate.sent_ms = None
         if had_map:
             self._negotiation.begin(now_ms, f"this host sent no heartbeat for {local.deadman_ms} ms")
-            self._recorder.log_event(
-                0,
-                "nlb.silent",
-                f"Host {local.id} sent no heartbeat for {local.deadman_ms} ms, so other hosts may have taken over its"
-                " clients. It rejoins the cluster.",
-                Severity.WARNING,
-            )
+            self._recorder.log_event(0, HostWasSilent(host=local.id, silent_ms=local.deadman_ms), Severity.WARNING)
         return True
 
     # --- queries ------------------------------------------------------------------------------------------------------

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterable
 
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.groups.farms import FramesRefused, HostsMisconfigured
 from clussvc.model.ids import HostId
 from clussvc.model.reports import Severity
 from clussvc.nlb.protocol.heartbeat import FrameRefusal
@@ -12,12 +13,6 @@ from clussvc.nlb.protocol.messages import HistoryLine, LogEvent, NlbAction
 from clussvc.nlb.protocol.misconfiguration import Misconfiguration
 
 HISTORY_MAX = 64
-
-
-def name_hosts(hosts: Iterable[HostId]) -> str:
-    """Format host ids as ``host 2`` or ``hosts 1, 2``."""
-    numbers = sorted(hosts)
-    return f"host{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
 
 
 class EventRecorder:
@@ -41,8 +36,9 @@ class EventRecorder:
         actions, self._actions = tuple(self._actions), []
         return actions
 
-    def log_event(self, event_id: int, name: str, message: str, severity: Severity = Severity.INFORMATION) -> None:
+    def log_event(self, event_id: int, message: Fact, severity: Severity = Severity.INFORMATION) -> None:
         """Queue an event for the log."""
+        name = ".".join(message.code.split(".")[:2])
         self.emit(LogEvent(event_id=event_id, name=name, message=message, severity=severity))
 
     def add_history(self, now_ms: int, state: str, generation: int, hosts: tuple[HostId, ...], because: str) -> None:
@@ -65,7 +61,7 @@ class EventRecorder:
             since_ms = self._found_ms[finding.message]
             if since_ms is not None and now_ms - since_ms >= lasting_ms:
                 self._found_ms[finding.message] = None
-                self.log_event(finding.event_id, "nlb.misconfigured", finding.message, Severity.ERROR)
+                self.log_event(finding.event_id, HostsMisconfigured(finding=finding.message), Severity.ERROR)
 
     @property
     def found_ms(self) -> list[int]:
@@ -77,10 +73,4 @@ class EventRecorder:
         name = f"frames refused: {reason.value}"
         self.counters[name] += 1
         if self.counters[name] == 1 and reason is not FrameRefusal.LENGTH:
-            self.log_event(
-                0,
-                "nlb.refused",
-                f"Host {me} refuses load-balancing frames ({reason.value}). Further frames of this kind are only "
-                "counted.",
-                Severity.WARNING,
-            )
+            self.log_event(0, FramesRefused(host=me, kind=reason.value), Severity.WARNING)

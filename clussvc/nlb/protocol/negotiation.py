@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import OrderedDict
 
+from clussvc.model.facts.groups.farms import FarmWasPartitioned, HostConverged, HostConverging, name_hosts
 from clussvc.model.ids import HostId
 from clussvc.model.reports import Severity
 from clussvc.nlb.protocol.agreement import Agreement, HostStatement, agree, agreement_value
 from clussvc.nlb.protocol.causes import cause_of, is_settled, stall_reports
 from clussvc.nlb.protocol.heartbeat import ConvergenceState, MembershipHeartbeat
-from clussvc.nlb.protocol.history import EventRecorder, name_hosts
+from clussvc.nlb.protocol.history import EventRecorder
 from clussvc.nlb.protocol.isolation import IsolationDetector
 from clussvc.nlb.protocol.local_host import LocalHost
 from clussvc.nlb.protocol.peer_table import PeerTable
@@ -147,8 +148,7 @@ class Negotiation:
         other_rules = local.handover.has_other_rules(local.rule_set)
         cause, reason = cause_of(local.adopted.agreement, selection, mine, other_rules=other_rules)
         self.begin(now_ms, reason)
-        message = f"Host {local.id} is converging ({cause.text}): {reason}. The previous map stays in use meanwhile."
-        self._recorder.log_event(0, "nlb.converging", message)
+        self._recorder.log_event(0, HostConverging(host=local.id, cause=cause.text, because=reason))
         outsiders = [
             host
             for host, peer in selection.others.items()
@@ -156,11 +156,7 @@ class Negotiation:
         ]
         if outsiders:
             self._recorder.log_event(
-                18,
-                "nlb.partition",
-                f"Duplicate cluster subnets: {name_hosts(outsiders)} and host {local.id} have been serving"
-                " independently; the network may have been partitioned.",
-                Severity.WARNING,
+                18, FarmWasPartitioned(host=local.id, others=tuple(sorted(outsiders))), Severity.WARNING
             )
 
     def _agree(self, selection: PeerSelection, mine: HostStatement) -> Agreement | None:
@@ -256,10 +252,6 @@ class Negotiation:
         handover.yield_to(self._peers.all, local.known_maps)
         members = tuple(sorted(agreement.members))
         self._recorder.add_history(now_ms, "converged", handover.generation, members, "")
-        if members[0] == local.id:
-            others = f" with {name_hosts(members[1:])}" if members[1:] else " alone"
-            message = f"Host {local.id} converged as DEFAULT host{others} as part of the cluster."
-            self._recorder.log_event(29, "nlb.converged", message)
-        else:
-            message = f"Host {local.id} converged with {name_hosts(set(members) - {local.id})}."
-            self._recorder.log_event(28, "nlb.converged", message)
+        others = tuple(host for host in members if host != local.id)
+        converged = HostConverged(host=local.id, others=others, is_default=members[0] == local.id)
+        self._recorder.log_event(29 if converged.is_default else 28, converged)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import assert_never
 
+from clussvc.model.facts.groups.farms import DrainInterrupted, HostDraining
 from clussvc.nlb.config.parameters import HostState
 from clussvc.nlb.protocol.history import EventRecorder
 from clussvc.nlb.protocol.isolation import IsolationDetector
@@ -72,8 +73,7 @@ class Participation:
         if not rule_states.draining:
             return HostStatus.OK
         rule_states.draining = False
-        message = f"Draining of connections on host {host} was interrupted by {command.value}."
-        self._recorder.log_event(45, "nlb.draining", message)
+        self._recorder.log_event(45, DrainInterrupted(host=host, command=command.value))
         return HostStatus.DRAIN_STOP
 
     def _begin_drainstop(self) -> HostStatus:
@@ -81,7 +81,7 @@ class Participation:
             return HostStatus.STOPPED
         if self._local.rule_states.draining:
             return HostStatus.ALREADY
-        self._recorder.log_event(44, "nlb.draining", f"Draining of connections started on host {self._local.id}.")
+        self._recorder.log_event(44, HostDraining(host=self._local.id))
         self._local.rule_states.draining = True
         if not self.running:
             self.finish_drainstop()

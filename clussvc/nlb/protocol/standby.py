@@ -5,10 +5,11 @@ The protocol is described in :mod:`clussvc.nlb.protocol.arbitration`.
 
 from __future__ import annotations
 
+from clussvc.model.facts.groups.farms import HeartbeatsLost, name_hosts
 from clussvc.model.ids import HostId
 from clussvc.model.reports import Severity
-from clussvc.nlb.protocol.arbitration import REMEDY, REPEAT_MS, Arbiter, prevails
-from clussvc.nlb.protocol.history import EventRecorder, name_hosts
+from clussvc.nlb.protocol.arbitration import REPEAT_MS, Arbiter, prevails
+from clussvc.nlb.protocol.history import EventRecorder
 from clussvc.nlb.protocol.isolation import IsolationDetector
 from clussvc.nlb.protocol.local_host import LocalHost
 from clussvc.nlb.protocol.messages import ArbitrationClaim, ClaimAnswered, ClaimVerdict, SendBeacon, SendClaim
@@ -173,7 +174,7 @@ class Standby:
 
     def _report_loss(self) -> None:
         reason = self.isolation_reason() or f"its heartbeats do not reach {name_hosts(self.ignored_by)}"
-        message = f"Host {self._local.id} takes no traffic: {reason}. {REMEDY}"
+        message = HeartbeatsLost(host=self._local.id, because=reason)
         if message != self.arbiter.loss_report:
             self.arbiter.loss_report = message
-            self._recorder.log_event(0, "nlb.heartbeats_lost", message, Severity.ERROR)
+            self._recorder.log_event(0, message, Severity.ERROR)

@@ -79,13 +79,15 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
     moves = [
         f"{one['group']}: {one['before'] or '(none)'} -> {one['after']}" for one in data["changes"] if one["after"]
     ]
-    stops = [f"{one['group']} on {one['before']}" for one in data["changes"] if not one["after"]]
+    stopping = (change for change in data["changes"] if not change["after"] and not change.get("others_remain"))
+    stops = [f"{change['group']} on {change['before']}" for change in stopping]
     return paragraphs(
         [],
         [
             ("What would happen:", data["steps"]),
             ("Groups that would move:", moves),
             expected_outages(data),
+            ("Instances of parallel groups:", data.get("remaining", [])),
             ("Groups that would not run on any node:", stops),
             ("Groups that no node could take:", data["blocked"]),
             ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),

@@ -23,6 +23,7 @@ import structlog
 
 from clussvc.consensus.transport.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
 from clussvc.model.errors import ClusterError, error_text
+from clussvc.model.facts.changes.audit_entries import AuthorityRenewed
 from clussvc.service.pki.console_certificate import console_certificate_problem
 from clussvc.system.files import write_atomically
 
@@ -148,10 +149,8 @@ class CertificateManager:
             raise
         log.info("certificate.renewed", whose="authority", ends=str(self.expiry_dates()["authority"].date()))
         if renews:
-            self._announce(
-                f"The CA certificate was renewed. Before {expiry_of(before.pair.certificate):%Y-%m-%d}, copy "
-                f"{self._keys / 'ca.pem'} to the browsers and HTTP clients that trust the old one."
-            )
+            old_expiry = f"{expiry_of(before.pair.certificate):%Y-%m-%d}"
+            self._announce(AuthorityRenewed(path=str(self._keys / "ca.pem"), old_expiry=old_expiry))
         return True
 
     def _renew_own(self) -> bool:

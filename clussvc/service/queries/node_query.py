@@ -46,6 +46,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
@@ -60,6 +61,7 @@ from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
 from clussvc.migrations.sentences.resources import READINESS_PROBLEM
+from clussvc.migrations.sentences.secrets import without_quoted_secrets
 from clussvc.migrations.sentences.translation import read_text
 from clussvc.model.errors import ClusterError, error_text, exception_text
 from clussvc.model.facts.resources.details import Waiting
@@ -388,7 +390,9 @@ class NodeQueries:
             if (room := room - len(line)) < 0:
                 break
             lines.append(line)
-        return {"lines": [*map(self._access.redactor().log_line, lines)], "more": room < 0, "redacted": True}
+        redactor = self._access.redactor()
+        mask_quoted = partial(without_quoted_secrets, marked=redactor.names)
+        return {"lines": [redactor.log_line(line, mask_quoted) for line in lines], "more": room < 0, "redacted": True}
 
     def _resource_log(self, question: Payload) -> Payload:
         from clussvc.service.queries.resource_logs.page import answer_page

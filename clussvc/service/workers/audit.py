@@ -10,16 +10,20 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from os import urandom
 from typing import Final
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import Signed
+from clussvc.model.facts.changes.audit_entries import RecordedLate
+from clussvc.model.facts.fact import masked_fact
 from clussvc.model.ids import RequestId
 from clussvc.model.ports.clock import Clock
 from clussvc.model.records import Author, Record
 from clussvc.model.reports import Severity
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.security.mask import MASK
 from clussvc.model.user_input.text import sanitize
 from clussvc.state.updates import RecordAudit
 
@@ -52,17 +56,18 @@ class AuditTrail:
     def record(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
         """Record an entry; see ``ClusterAccess.audit``. Must not be called from the core thread."""
         config, node = self._access.config(), self._access.node_id()
-        update = RecordAudit(action=action, message=sanitize(message, keep=""), node=node, warning=warning)
+        message = masked_fact(message, partial(sanitize, keep=""), MASK)
+        update = RecordAudit(action=action, message=message, node=node, warning=warning)
         entry = _Entry(RequestId(urandom(12).hex()), update, author)
         if self._is_within_limit(action, author.who):
             if self._access.view().holds_quorum and self._commit(entry):
                 return
-            late = f"At {format_time(self._clock.wall_ms())}: {update.message}"
+            late = RecordedLate(at_ms=self._clock.wall_ms(), event=message)
             self._pending.append(replace(entry, update=replace(update, message=late)))
         self._log_locally(
             Record(
                 name=f"audit.{action}",
-                message=f"{update.message.removesuffix('.')} ({author.who})." if author.who else update.message,
+                message=Signed(event=message, who=author.who) if author.who else message,
                 kind="cluster",
                 object=config.name,
                 severity=Severity.WARNING if warning else Severity.INFORMATION,

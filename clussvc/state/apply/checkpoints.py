@@ -44,7 +44,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
             return _not_found(resource.name, path)
     for path in update.add:
         if reason := path_problem(path):
-            return bad_argument("'{path}' {reason}. Nothing was changed.", path=path[:200], reason=reason)
+            return bad_argument("'{path}' {reason}.{unchanged}", path=path[:200], reason=reason)
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
         if old is not None:

@@ -9,10 +9,11 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.farms import FarmHealthChanged, FarmHealthIs
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.state.farm_state import Farm, FarmHealth, farm_of
+from clussvc.state.farm_state import Farm, FarmHealth, HostCondition, farm_of
 from clussvc.state.result import event_records
 from clussvc.state.updates import SetResourceProperties, SetResourceWarning, Update
 
@@ -31,13 +32,20 @@ def farm_events(before: Config, after: Config, update: Update) -> tuple[Record, 
     if old is None or new is None or not (old.wanted and new.wanted) or _summary(old) == _summary(new):
         return ()
     causes = [each.cause for each in new.problems if each.cause != new.headline]
-    more = [f"There are {len(causes) - CAUSES_MAX} more problems."] if causes[CAUSES_MAX:] else []
+    hosts = sum(host.condition is not HostCondition.SPARE for host in new.hosts)
+    message = FarmHealthChanged(
+        farm=new.resource.name,
+        serving=len(new.serving()),
+        hosts=hosts,
+        causes=tuple(causes[:CAUSES_MAX]),
+        more_causes=len(causes[CAUSES_MAX:]),
+    )
     return event_records(
         "nlb.health",
-        " ".join([new.headline, *causes[:CAUSES_MAX], *more]),
+        message,
         kind="resource",
         subject=new.resource.name,
-        because=f"the health of the farm is {new.health.value}",
+        because=FarmHealthIs(health=new.health.value, has_failed=new.health is FarmHealth.FAILED),
         severity=_severity(old, new),
     )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 
 from clussvc.model.config import Config
 from clussvc.model.facts.changes.objects import GroupPropertiesSet
@@ -35,6 +35,7 @@ from clussvc.model.reports import (
     object_exists,
 )
 from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.security.secrets import MASK, looks_secret
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.ownership import with_pending_move, without_failures
@@ -71,6 +72,7 @@ from clussvc.state.result import (
     with_groups,
     with_resources,
 )
+from clussvc.state.secret_values import marked_names
 from clussvc.state.updates import (
     ClearFailures,
     CreateGroup,
@@ -147,7 +149,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     if bad is not None:
         return bad
     owner = f"group {group.name!r}"
-    unexpected = _check_expected(owner, group, update, level=config.level)
+    unexpected = _check_expected(config, owner, group, update)
     if unexpected is not None:
         return unexpected
     common = common_changes("group", owner, update.common, level=config.level)
@@ -211,11 +213,11 @@ def _check_type_change(config: Config, group: Group, changed: Group) -> Report |
     return bad
 
 
-def _check_expected(owner: str, group: Group, update: SetGroupProperties, *, level: int) -> Report | None:
+def _check_expected(config: Config, owner: str, group: Group, update: SetGroupProperties) -> Report | None:
     """Return the refusal for the first property that differs from its expected value, or whose expected value is
     invalid.
     """
-    fields = common_changes("group", owner, update.expected_common, level=level)
+    fields = common_changes("group", owner, update.expected_common, level=config.level)
     if isinstance(fields, Report):
         return fields
     for field, stored in fields.items():
@@ -225,17 +227,25 @@ def _check_expected(owner: str, group: Group, update: SetGroupProperties, *, lev
             return property_changed(
                 owner, known.name, _quoted(display_value(known, present)), _quoted(display_value(known, stored))
             )
-    return check_expected_private(owner, group.private, update.expected_private)
+    return check_expected_private(owner, group.private, update.expected_private, marked_names(config, group))
 
 
 def check_expected_private(
-    owner: str, private: Mapping[str, PropertyValue], expected_private: Mapping[str, PropertyValue | None]
+    owner: str,
+    private: Mapping[str, PropertyValue],
+    expected_private: Mapping[str, PropertyValue | None],
+    marked: Container[str],
 ) -> Report | None:
-    """Return the refusal for the first private property that differs from its expected value, or None."""
+    """Return the refusal for the first private property that differs from its expected value, or None.
+
+    It quotes no secret. ``marked`` has the case-folded names of the properties that are marked as secret.
+    """
     spelling = {name.casefold(): name for name in private}
     for name, expected in expected_private.items():
         held = private.get(spelling.get(name.casefold(), name))
         if held != expected:
+            if name.casefold() in marked or looks_secret(name):
+                held, expected = (None if value is None else MASK for value in (held, expected))
             return property_changed(owner, name, _quoted(held), _quoted(expected))
     return None
 

@@ -2,10 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from typing import Any, Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.operations import (
+    OperationCancelled,
+    OperationCancelling,
+    OperationDismissed,
+    OperationEnded,
+    OperationEvent,
+    OperationFailed,
+    OperationRolledBack,
+    OperationStarted,
+    OperationSucceeded,
+    StepsEnded,
+)
 from clussvc.model.operations import (
     CANCELLED,
     FINISHED_KEPT,
@@ -25,6 +38,13 @@ from clussvc.state.result import Accepted, Result, event_records
 from clussvc.state.rollouts import with_outcomes
 from clussvc.state.updates import CancelOperation, SaveOperation, StartOperation
 
+_END_EVENTS: Final[Mapping[Status, type[OperationEnded]]] = {
+    Status.SUCCEEDED: OperationSucceeded,
+    Status.FAILED: OperationFailed,
+    Status.CANCELLED: OperationCancelled,
+    Status.ROLLED_BACK: OperationRolledBack,
+}
+
 
 def start_operation(config: Config, update: StartOperation, at_ms: int) -> Result:
     """Record the operation unless its locks are taken, and forget the oldest finished ones.
@@ -43,7 +63,7 @@ def start_operation(config: Config, update: StartOperation, at_ms: int) -> Resul
     forgotten = {operation.number for operation in finished[:-FINISHED_KEPT]}
     forgotten -= set({operation.kind: operation.number for operation in config.operations}.values())
     kept = [operation for operation in config.operations if operation.number not in forgotten]
-    records = _event(config, started, "started", "has started.")
+    records = _event(config, started, OperationStarted)
     return Accepted(config=replace(config, operations=(*kept, started)), records=records)
 
 
@@ -67,7 +87,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
     if operation is None:
         return operation_not_found(config, update.number)
     if operation.needs_attention:
-        records = _event(config, operation, "dismissed", "is no longer reported as a problem.")
+        records = _event(config, operation, OperationDismissed)
         return Accepted(config=_with_operation(config, replace(operation, dismissed=True)), records=records)
     if operation.ended:
         template = "Operation {number} has already ended; its status is {state}."
@@ -76,7 +96,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
         )
     if operation.progress.awaited and not operation.can_cancel:
         awaited = operation.progress.awaited
-        records = _event(config, operation, "cancelling", f"no longer waits for {', '.join(awaited)}.")
+        records = _event(config, operation, OperationCancelling, given_up=tuple(awaited))
         given_up = tuple(sorted({*operation.given_up, *awaited}))
         return Accepted(config=_with_operation(config, replace(operation, given_up=given_up)), records=records)
     if operation.cancelled_by:
@@ -87,7 +107,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
             "ending. Wait for it."
         )
         return Report.of("cannot-cancel", Win32.INVALID_STATE, template, number=update.number)
-    records = _event(config, operation, "cancelling", "is being cancelled.")
+    records = _event(config, operation, OperationCancelling)
     return Accepted(config=_with_operation(config, replace(operation, cancelled_by=update.who)), records=records)
 
 
@@ -100,8 +120,8 @@ def lock_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
     return Report.of(
         "operation-conflict",
         Win32.BUSY,
-        "Operation {number} ({description}), started by {author}, has locked {lock}. Wait for it or cancel it. "
-        "Nothing was changed.",
+        "Operation {number} ({description}), started by {author}, has locked {lock}. Wait for it or cancel it."
+        "{unchanged}",
         number=operation.number,
         description=operation.description,
         author=operation.author.who,
@@ -125,17 +145,15 @@ def _with_operation(config: Config, changed: Operation) -> Config:
 
 def _end_event(config: Config, operation: Operation) -> tuple[Record, ...]:
     status, progress = operation.status, operation.progress
-    verb = {Status.CANCELLED: "was cancelled", Status.ROLLED_BACK: "was rolled back"}.get(status, f"has {status.value}")
     has_failed = status in (Status.FAILED, Status.ROLLED_BACK)
     cause = progress.error.message if progress.error and has_failed else ""
-    text = " ".join(part for part in (f"{verb}.", cause, progress.left_behind) if part)
     severity = Severity.ERROR if has_failed or progress.left_behind else Severity.INFORMATION
-    (record,) = _event(config, operation, status.value.replace("-", "_"), text)
-    return (replace(record, severity=severity, because=cause or "its steps have ended"),)
+    (record,) = _event(config, operation, _END_EVENTS[status], error=str(cause), left_behind=progress.left_behind)
+    return (replace(record, severity=severity, because=cause or StepsEnded()),)
 
 
-def _event(config: Config, operation: Operation, name: str, text: str) -> tuple[Record, ...]:
+def _event(config: Config, operation: Operation, event: type[OperationEvent], **fields: Any) -> tuple[Record, ...]:
     objects = (lock for lock in operation.locks if lock.kind in ("node", "group"))
     subject = next(objects, Lock("cluster", config.name))
-    message = f"Operation {operation.number} ({operation.description}) {text}"
-    return event_records(f"operation.{name}", message, kind=subject.kind, subject=subject.name)
+    message = event(number=operation.number, description=operation.description, **fields)
+    return event_records(event.code, message, kind=subject.kind, subject=subject.name)

@@ -76,6 +76,7 @@ from clussvc.state.result import (
     with_resources,
 )
 from clussvc.state.rollouts import without_pins
+from clussvc.state.secret_values import marked_names
 from clussvc.state.updates import (
     CreateResource,
     DeleteResource,
@@ -154,20 +155,21 @@ def _with_properties(
     if isinstance(merged, Report):
         return merged
     complete = all(merged.get(known.name) not in (None, "", ()) for known in info.private if known.required)
-    problems = check_private(info, merged) if complete else check_kinds(info, merged)
+    changed = replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
+    marked = marked_names(config, resource) | marked_names(config, changed)
+    problems = check_private(info, merged, marked) if complete else check_kinds(info, merged, marked)
     if spelled and problems:
         return bad_property(owner, ", ".join(spelled)[:255], joined(problems))
-    changed = replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
     has_same_disks = declared_disks(config, changed) == declared_disks(config, resource)
     return changed if has_same_disks else replace(changed, disk_protection="")
 
 
-def _check_expected(resource: Resource, update: SetResourceProperties) -> Report | None:
+def _check_expected(config: Config, resource: Resource, update: SetResourceProperties) -> Report | None:
     """Check the preconditions of an update. They name files by digest, or the log entry would be twice as large."""
     present, expected = resource.private, update.expected_private
     if expected:
         present, expected = with_digests(present), with_digests(expected)
-    return check_expected_private(f"resource {resource.name!r}", present, expected)
+    return check_expected_private(f"resource {resource.name!r}", present, expected, marked_names(config, resource))
 
 
 def delete_resource(config: Config, update: DeleteResource) -> Result:
@@ -205,7 +207,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         return resource
     if resource.instance_of is not None and update.because:
         resource = config.resources[resource.instance_of]
-    bad = check_no_instance(config, resource) or _check_expected(resource, update)
+    bad = check_no_instance(config, resource) or _check_expected(config, resource, update)
     if bad is not None:
         return bad
     before = config

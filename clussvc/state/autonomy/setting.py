@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.constraints import ConstraintNeedsQuorum, NotParallel, ResourceNeedsQuorum
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
@@ -32,14 +33,14 @@ def should_be_autonomous(config: Config, group: Group) -> bool:
 def obstacle(config: Config, group: Group) -> str:
     """Return a clause on why the group needs quorum whatever QuorumRequired is, or an empty string."""
     if not group.parallel:
-        return "it is not a parallel group"
+        return NotParallel()
     for resource in config.resources_of(group.id):
         if shared := _shared_thing(config, resource):
-            return f"its resource {resource.name!r} {shared}"
+            return ResourceNeedsQuorum(resource=resource.name, use=shared)
     if firm := group.firm_dependencies + group.firm_local_dependencies:
-        return f"it has a firm dependency on {firm[0]!r}"
+        return ConstraintNeedsQuorum(provider=firm[0])
     if group.node_conditions or group.uses or group.strict_anti_affinity:
-        return "its node conditions, capacity or strict anti-affinity can be enforced only with quorum"
+        return ConstraintNeedsQuorum()
     return ""
 
 
@@ -48,13 +49,13 @@ def _shared_thing(config: Config, resource: Resource) -> str:
     exclusive = {claim.kind for claim in declaration.claims if not claim.everywhere}
     capabilities = set(declaration.capabilities)
     if is_disk(config, resource) or "disk" in exclusive:
-        return "uses a disk"
+        return "disk"
     if Capability.FLOATING_ADDRESS in capabilities or "address" in exclusive:
-        return "is a floating address"
+        return "floating-address"
     if capabilities & _ATTRACTS_CLIENTS:
-        return "publishes an address"
+        return "published-address"
     if declaration.leads or capabilities & _REPLICATES or any(primary_resources_of(config, resource)):
-        return "is a replica, or needs one"
+        return "replica"
     if Capability.PROMOTED_BY_SCORE in capabilities:
-        return "is an agent that may use a disk, an address or the other nodes"
+        return "agent"
     return ""

@@ -13,6 +13,7 @@ from clussvc.model.win32 import Win32
 from clussvc.state.checks.claims import check_ports
 from clussvc.state.instances import primary_resources_of
 from clussvc.state.resources.known_types import check_private, find_type, type_names
+from clussvc.state.secret_values import marked_names
 
 
 def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report | None:
@@ -31,7 +32,7 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
         for wanted in info.required_dependencies:
             if not any(provider is not None and stands_for(provider, wanted) for provider in providers):
                 return missing_dependency(resource.name, info.name, wanted)
-        problems = check_private(info, resource.private)
+        problems = check_private(info, resource.private, marked_names(config, resource))
         if info.leads and not problems:
             problems = _primary_problems(config, resource, str(resource.private.get(info.leads, "")))
         if problems:

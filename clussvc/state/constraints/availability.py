@@ -6,6 +6,7 @@ from collections.abc import Container
 from enum import IntEnum, unique
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.constraints import ProviderPartlyOffline, ProviderUnavailable
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -33,21 +34,9 @@ class Availability(IntEnum):
     ONLINE = 7
 
     @property
-    def phrase(self) -> str:
-        """The words that follow the provider's name in a sentence."""
-        return _PHRASES[self]
-
-
-_PHRASES = {
-    Availability.OFFLINE: "is set to offline",
-    Availability.BLOCKED: "cannot start",
-    Availability.STALLED: "cannot start",
-    Availability.FAILED: "has failed",
-    Availability.MOVING: "is moving or restarting",
-    Availability.STARTING: "is not online yet",
-    Availability.UNSETTLED: "is not fully online yet",
-    Availability.ONLINE: "is online",
-}
+    def key(self) -> str:
+        """The value of ``ProviderUnavailable.state``."""
+        return self.name.lower()
 
 
 def essential_resources(config: Config, group: Group) -> list[Resource]:
@@ -126,7 +115,7 @@ def unmet_requirement(
             ]
             best = max(states, default=None)
             if best is Availability.MOVING and not provider.parallel:
-                return f"it depends on {provider.name}, which {_interruption(provider)}"
+                return ProviderUnavailable(provider=provider.name, state=_interruption(provider))
             if best is None or best < needed:
                 return describe_need(config, provider, best, owner.name if local else "")
     return unmet_condition(group, owner)
@@ -134,8 +123,8 @@ def unmet_requirement(
 
 def _interruption(provider: Group) -> str:
     if provider.move is None:
-        return "has lost its node" if provider.released else "is restarting"
-    return "has to stop" if provider.move.cause in CONSTRAINT_CAUSES else "is moving"
+        return "lost-node" if provider.released else "restarting"
+    return "stopping" if provider.move.cause in CONSTRAINT_CAUSES else "leaving"
 
 
 def describe_need(config: Config, provider: Group, state: Availability | None, node: str = "") -> str:
@@ -143,12 +132,12 @@ def describe_need(config: Config, provider: Group, state: Availability | None, n
     if state is Availability.OFFLINE and provider.persistent_state:
         members = essential_resources(config, provider)
         if not members:
-            return f"it depends on {provider.name}, which has no enabled resource to run"
+            return ProviderUnavailable(provider=provider.name, state="empty")
         if stopped := next((each for each in members if not each.persistent_state), None):
-            return f"it depends on {provider.name}, whose resource {stopped.name} is set to offline"
+            return ProviderPartlyOffline(provider=provider.name, resource=stopped.name)
     if not node or (state is not None and not provider.parallel):
-        return f"it depends on {provider.name}, which {(state or Availability.OFFLINE).phrase}"
-    return f"it depends on {provider.name}, which {'does not run' if state is None else state.phrase} on {node}"
+        return ProviderUnavailable(provider=provider.name, state=(state or Availability.OFFLINE).key)
+    return ProviderUnavailable(provider=provider.name, state="absent" if state is None else state.key, node=node)
 
 
 def stopping_dependents(config: Config, group: Group) -> list[Group]:

@@ -11,6 +11,8 @@ from functools import lru_cache
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateHasRival
+from clussvc.model.facts.groups.constraints import NoRoom
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import Group
@@ -115,9 +117,11 @@ class Usage:
             where = self._config.node_name(node)
             if name.startswith(CLASS_PREFIX):
                 other = next(each for each in self.users_of(node, name) if each.id != group.id)
-                return f"{where} hosts {other.name}, which has strict anti-affinity with {group.name}"
+                return CandidateHasRival(node=where, rival=other.name, group=group.name, is_strict=True)
             needed, limit = demand(self._config, group)[name], self.limits[node][name]
-            return f"{where} has {max(0, needed - excess)} of {limit} {name} free, and {group.name} needs {needed}"
+            return NoRoom(
+                node=where, group=group.name, name=name, free=max(0, needed - excess), limit=limit, needed=needed
+            )
         return None
 
     def users_of(self, node: NodeId, name: str) -> Iterator[Group]:

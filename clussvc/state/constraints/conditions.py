@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from clussvc.model.facts.groups.constraints import ConditionUnmet
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 
@@ -38,7 +39,7 @@ def unmet_condition(group: Group, node: Node) -> str | None:
         negated, name, relation, expected = found.groups()
         value = node.transient_attributes.get(name, node.attributes.get(name))
         if _holds(value, relation, expected) == bool(negated):
-            return f"{node.name} does not meet the condition {text} ({name} is {(value or 'not set')[:64]})"
+            return ConditionUnmet(node=node.name, condition=text, attribute=name, value=(value or "")[:64])
     return None
 
 

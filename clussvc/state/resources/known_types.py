@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final
 
 from clussvc.model.config import Config
@@ -56,14 +56,16 @@ def type_names(config: Config) -> list[str]:
     return sorted((known.name for known in config.types.values()), key=str.casefold)
 
 
-def check_private(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+def check_private(
+    info: TypeDeclaration, values: Mapping[str, PropertyValue], marked: Container[str] = ()
+) -> tuple[str, ...]:
     """Validate private properties against the declaration, as every node can. Returns one sentence per problem.
 
     A missing or empty required property is a problem, so call this only for a resource that is to go online: an
     administrator may create a resource first and set its properties later. Checks that need the type's own code have
     run before the values arrive here, and run again before the resource comes online.
     """
-    return (*check_kinds(info, values), *missing_values(info, values))
+    return (*check_kinds(info, values, marked), *missing_values(info, values))
 
 
 def is_type_missing(config: Config, node: NodeId, resource: Resource) -> bool:

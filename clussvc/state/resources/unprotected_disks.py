@@ -7,6 +7,7 @@ reported otherwise. docs/decisions/fencing.md has the reasons.
 from __future__ import annotations
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.waits import AwaitsFence
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -77,7 +78,7 @@ def describe_fence_wait(config: Config, group: Group) -> str:
     if not resources:
         return ""
     owner = config.node_name(group.owner)
-    return f"it waits until {owner} is fenced, returns or is confirmed down, because {describe_risk(resources[0])}"
+    return AwaitsFence(node=owner, risk=describe_risk(resources[0]))
 
 
 def check_no_fence_awaited(config: Config, group: Group) -> Report | None:

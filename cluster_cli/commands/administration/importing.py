@@ -258,7 +258,9 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
 
 
 def _reason(refused: CommandRefused) -> str:
-    return without_outcome(refused.report.fields.get("refusal", refused.report.message))
+    message = refused.report.message
+    reason = str(refused.report.fields.get("refusal", message))  # A batch adds the position of the change.
+    return without_outcome(message) if reason == message else reason
 
 
 def _read(name: str) -> bytes:

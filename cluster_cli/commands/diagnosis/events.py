@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused, at_level
-from clussvc.model.properties.common import in_difference
+from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.records import LEVELS, Selection
 from clussvc.plugin.commands.declaration import flag, option, query, together
 from clussvc.plugin.commands.kinds import TIME, Choice, Number, Word
@@ -153,13 +153,21 @@ def _lines(session: Session, events: Iterable[Mapping[str, Any]]) -> Iterator[st
 
 def _numbered_line(event: Mapping[str, Any]) -> str:
     """Format an event with its number, and the values of common properties with their units."""
-    line = screen.printable(event["message"]).replace("\n", " ")
-    for changed in event.get("changes", ()):
-        name, old, new = changed["name"], changed["old"], changed["new"]
-        shown = f"{name} from {in_difference(name, old)} to {in_difference(name, new)}"
-        line = line.replace(f"{name} from {old} to {new}", shown, 1)
+    line = screen.printable(_with_units(event) if event.get("changes") else event["message"]).replace("\n", " ")
     level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
     return _LINE.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)
+
+
+def _with_units(event: Mapping[str, Any]) -> str:
+    from clussvc.model.facts.changes.objects import ValueSet, with_values
+
+    common = {change["name"] for change in event["changes"]}  # A private property has a prefix there.
+
+    def in_units(value: ValueSet) -> ValueSet:
+        is_number = isinstance(value.old, int) and isinstance(value.new, int)
+        return value.with_fields(in_units=True) if is_number and value.name in common else value
+
+    return with_values(with_text_facts(event)["message"], in_units)
 
 
 def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:

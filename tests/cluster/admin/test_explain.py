@@ -48,7 +48,7 @@ def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster,
     getattr(first, fault)()
     cluster.wait_group(second.name, on=second)
     reported = cluster.command("explain", "WEB", "/last", on=second)
-    assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
+    assert "Node NODE1 went down" in reported and "failed over to NODE2" in reported, reported
     assert "Resource WEB IP is online on NODE2" in reported, reported
     assert ("it is not yet known" in reported) == (fault != "kill_service"), reported
     bound = "at least" if fault == "kill_service" else "about"

@@ -12,7 +12,7 @@ event: [NODE1 gets Limits slots=1, rebalance, rebalance]
 steps:
 - NODE1 gets Limits slots=1: []
 - rebalance:
-  - 'stop A on NODE1, because rebalance: NODE1 has 0 of 1 slots free, and A needs 1'
+  - 'stop A on NODE1, because rebalance: NODE1 has no slots free, and A needs 1'
   - start A on NODE2
 - rebalance: []
 then:

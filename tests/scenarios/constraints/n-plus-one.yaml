@@ -22,4 +22,4 @@ steps:
   - stop B on NODE1
 then:
   A: NODE3
-  B: blocked, because NODE1 is down; NODE2 is down; NODE3 has 0 of 1 slots free, and B needs 1
+  B: blocked, because NODE1 is down; NODE2 is down; NODE3 has no slots free, and B needs 1

@@ -14,5 +14,5 @@ steps:
 then:
   OTHER: NODE1
   MAIN: NODE2
-  REPLICAS#1: blocked, because NODE2 already has REPLICAS#2; NODE1 hosts OTHER, which has strict anti-affinity with REPLICAS#1
+  REPLICAS#1: blocked, because NODE2 already has an instance of REPLICAS; NODE1 hosts OTHER, which has strict anti-affinity with REPLICAS#1
   REPLICAS#2: NODE2

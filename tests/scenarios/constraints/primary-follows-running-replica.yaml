@@ -13,5 +13,5 @@ steps:
 then:
   DISK: NODE2
   MAIN: NODE2
-  REPLICAS#1: blocked, because it must run together with DISK, which is on NODE2; NODE2 already has REPLICAS#2
+  REPLICAS#1: blocked, because it must run together with DISK, which is on NODE2; NODE2 already has an instance of REPLICAS
   REPLICAS#2: NODE2

@@ -21,5 +21,5 @@ steps:
 then:
   PROD: NODE2
   S1: NODE2
-  BIG: blocked, because NODE1 is down; NODE2 has 0 of 4 slots free, and BIG needs 2
+  BIG: blocked, because NODE1 is down; NODE2 has no slots free, and BIG needs 2
   S2: NODE2

@@ -22,4 +22,4 @@ steps:
 then:
   DB: NODE2
   APP: NODE3
-  MAIL: blocked, because NODE1 is down; NODE2 has 0 of 1 slots free, and MAIL needs 1; NODE3 has 0 of 1 slots free, and MAIL needs 1
+  MAIL: blocked, because NODE1 is down; NODE2 has no slots free, and MAIL needs 1; NODE3 has no slots free, and MAIL needs 1

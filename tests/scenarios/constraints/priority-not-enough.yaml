@@ -15,6 +15,6 @@ steps:
 - NODE1 dies:
   - stop PROD on NODE1
 then:
-  PROD: blocked, because NODE1 is down; NODE2 has 0 of 2 slots free, and PROD needs 2
+  PROD: blocked, because NODE1 is down; NODE2 has no slots free, and PROD needs 2
   TEST: NODE2
   MAIL: NODE2

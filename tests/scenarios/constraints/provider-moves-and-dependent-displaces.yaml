@@ -16,4 +16,4 @@ steps:
 then:
   DB: NODE2
   APP: NODE2
-  LOW: blocked, because NODE1 is not a possible owner of low; NODE2 has 0 of 1 slots free, and LOW needs 1
+  LOW: blocked, because NODE1 is not a possible owner of low; NODE2 has no slots free, and LOW needs 1

@@ -16,4 +16,4 @@ steps:
   - start DB on NODE2
 then:
   DB: NODE2
-  APP: blocked, because NODE1 is down; NODE2 has 0 of 1 slots free, and APP needs 1
+  APP: blocked, because NODE1 is down; NODE2 has no slots free, and APP needs 1

@@ -17,5 +17,5 @@ steps:
   - stop B on NODE1
   - start B on NODE1
 then:
-  A: blocked, because NODE1 has 0 of 1 slots free, and A needs 1
+  A: blocked, because NODE1 has no slots free, and A needs 1
   B: NODE1

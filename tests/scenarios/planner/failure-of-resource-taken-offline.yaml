@@ -7,5 +7,5 @@ event: [APP fails, APP is wanted offline]
 plan:
   - deny SQL
 because:
-  - APP failed; but it is no longer wanted online
+  - APP failed; but the resource is no longer wanted online
 then: {SQL: NODE1}

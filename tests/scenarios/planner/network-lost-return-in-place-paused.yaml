@@ -8,5 +8,5 @@ event: [NODE1 dies, NODE1 returns, NODE1 loses PUBLIC]
 plan:
   - assign WEB to NODE1
 because:
-  - 'NODE1 went down: it is silent; no node can take it: NODE1 is paused; it returns to NODE1'
+  - 'NODE1 went down (it is silent); no node can take it: NODE1 is paused; it returns to NODE1'
 then: {WEB: NODE1}

@@ -8,5 +8,5 @@ event: [NODE1 dies]
 plan:
   - assign WEB#1 to NODE4
 because:
-  - NODE1 went down; NODE4 is the next preferred owner that can take it; NODE2 already has WEB#2; NODE3 hosts SQL, which has anti-affinity with WEB#1
+  - NODE1 went down; NODE4 is the next preferred owner that can take it; NODE2 already has an instance of WEB; NODE3 hosts SQL, which has anti-affinity with WEB
 then: {SQL: NODE3, WEB#1: NODE4, WEB#2: NODE2}

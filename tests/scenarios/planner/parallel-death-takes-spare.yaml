@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - assign WEB#1 to NODE3
 because:
-  - NODE1 went down; NODE3 is the only node that can take it; NODE2 already has WEB#2
+  - NODE1 went down; NODE3 is the only node that can take it; NODE2 already has an instance of WEB
 then: {WEB#1: NODE3, WEB#2: NODE2}

@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - nobody takes WEB#1
 because:
-  - 'no node can take it: NODE1 is down; NODE2 already has WEB#2; NODE3 is paused'
+  - 'no node can take it: NODE1 is down; NODE2 already has an instance of WEB; NODE3 is paused'
 then: {WEB#1: null, WEB#2: NODE2}

@@ -11,6 +11,6 @@ plan:
   - nobody takes WEB#3
 because:
   - the instance was added; NODE1 is one of the nodes that can take it
-  - the instance was added; NODE4 is the only node that can take it; NODE1 already has WEB#1; NODE2 is down; NODE3 is not a possible owner of SITE#2
-  - 'no node can take it: NODE1 already has WEB#1; NODE2 is down; NODE3 is not a possible owner of SITE#3; NODE4 already has WEB#2'
+  - the instance was added; NODE4 is the only node that can take it; NODE1 already has an instance of WEB; NODE2 is down; NODE3 is not a possible owner of SITE
+  - 'no node can take it: NODE1 already has an instance of WEB; NODE2 is down; NODE3 is not a possible owner of SITE; NODE4 already has an instance of WEB'
 then: {WEB#1: NODE1, WEB#2: NODE4, WEB#3: null}

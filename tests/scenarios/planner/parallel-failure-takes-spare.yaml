@@ -7,5 +7,5 @@ event: ['SITE#1 fails']
 plan:
   - move WEB#1 NODE1 -> NODE3 (a resource failed)
 because:
-  - SITE#1 failed; NODE3 is the only other node that can take it; NODE2 already has WEB#2
+  - SITE failed; SITE#1 failed; NODE3 is the only other node that can take it; NODE2 already has an instance of WEB
 then: {WEB#1: NODE3, WEB#2: NODE2}

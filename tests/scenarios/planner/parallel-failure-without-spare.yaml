@@ -7,5 +7,5 @@ event: ['SITE#1 fails']
 plan:
   - deny WEB#1
 because:
-  - 'SITE#1 failed; but no other node can take it: NODE2 already has WEB#2'
+  - 'SITE#1 failed; but no other node can take it: NODE2 already has an instance of WEB'
 then: {WEB#1: NODE1, WEB#2: NODE2}

@@ -9,5 +9,5 @@ plan:
   - assign WEB#2 to NODE3
 because:
   - the instance was added; NODE2 is the first preferred owner that can take it
-  - the instance was added; NODE3 is the first preferred owner that can take it; NODE2 already has WEB#1
+  - the instance was added; NODE3 is the first preferred owner that can take it; NODE2 already has an instance of WEB
 then: {WEB#1: NODE2, WEB#2: NODE3}

@@ -7,5 +7,5 @@ event: ['WEB#2 moves', 'WEB#2 is released']
 plan:
   - assign WEB#2 to NODE3
 because:
-  - ada moved it; NODE3 is the only other node that can take it; NODE1 already has WEB#1
+  - ada moved it; NODE3 is the only other node that can take it; NODE1 already has an instance of WEB
 then: {WEB#1: NODE1, WEB#2: NODE3}

@@ -8,5 +8,5 @@ event: [NODE1 loses PUBLIC]
 plan:
   - move WEB#1 NODE1 -> NODE3 (a client network failed)
 because:
-  - NODE1 has lost PUBLIC (the link eth1 is down); NODE3 is the only other node that can take it; NODE2 already has WEB#2
+  - NODE1 has lost PUBLIC (the link eth1 is down); NODE3 is the only other node that can take it; NODE2 already has an instance of WEB
 then: {WEB#1: NODE3, WEB#2: NODE2}

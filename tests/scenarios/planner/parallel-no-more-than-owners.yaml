@@ -8,5 +8,5 @@ plan:
   - assign WEB#2 to NODE3
 because:
   - the instance was added; NODE1 is one of the nodes that can take it
-  - the instance was added; NODE3 is the only node that can take it; NODE1 already has WEB#1; NODE2 is not a possible owner of SITE#2
+  - the instance was added; NODE3 is the only node that can take it; NODE1 already has an instance of WEB; NODE2 is not a possible owner of SITE
 then: {WEB#1: NODE1, WEB#2: NODE3}

@@ -7,5 +7,5 @@ event: [SITE must not run on NODE2, 'WEB#2 is released']
 plan:
   - assign WEB#2 to NODE3
 because:
-  - resource SITE#2 may no longer run on NODE2; NODE3 is the only other node that can take it; NODE1 already has WEB#1
+  - resource SITE#2 may no longer run on NODE2; NODE3 is the only other node that can take it; NODE1 already has an instance of WEB
 then: {WEB#1: NODE1, WEB#2: NODE3}

@@ -10,6 +10,6 @@ plan:
   - nobody takes WEB#2
 because:
   - NODE3 was also its previous owner
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has an instance of WEB'
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has an instance of WEB'
 then: {WEB#1: null, WEB#2: null, WEB#3: NODE3}

@@ -7,5 +7,5 @@ event: ['WEB#2 moves to NODE3', NODE3 dies, 'WEB#2 is released']
 plan:
   - assign WEB#2 to NODE2
 because:
-  - 'ada moved it, but NODE3 is down; no other node can take it: NODE1 already has WEB#1; NODE3 is down; it returns to NODE2'
+  - 'ada moved it, but NODE3 is down; no other node can take it: NODE1 already has an instance of WEB; NODE3 is down; it returns to NODE2'
 then: {WEB#1: NODE1, WEB#2: NODE2}

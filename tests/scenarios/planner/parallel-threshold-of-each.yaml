@@ -8,6 +8,6 @@ plan:
   - deny WEB#1
   - move WEB#2 NODE2 -> NODE4 (a resource failed)
 because:
-  - SITE#1 failed; but 1 of 1 failovers used in the last 6 h; it will be retried there
-  - SITE#2 failed; NODE4 is the next node that can take it; NODE3 already has WEB#1
+  - SITE#1 failed; but it has reached its FailoverThreshold of 1 in 6 h; it will be retried there
+  - SITE failed; SITE#2 failed; NODE4 is the next node that can take it; NODE3 already has an instance of WEB
 then: {WEB#1: NODE3, WEB#2: NODE4}

@@ -8,6 +8,6 @@ plan:
   - assign WEB#1 to NODE4
   - nobody takes WEB#2
 because:
-  - NODE1 went down; NODE4 is the only node that can take it; NODE2 is down; NODE3 already has WEB#3
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3; NODE4 already has WEB#1'
+  - NODE1 went down; NODE4 is the only node that can take it; NODE2 is down; NODE3 already has an instance of WEB
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has an instance of WEB; NODE4 already has an instance of WEB'
 then: {WEB#1: NODE4, WEB#2: null, WEB#3: NODE3}

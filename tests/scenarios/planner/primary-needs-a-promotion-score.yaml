@@ -11,5 +11,5 @@ plan:
   - nobody takes COPIES#1
 because:
   - 'no node can take it: NODE1 is down; the replica on NODE2 is not a candidate for LEAD, because its agent has the promotion score -INFINITY; the replica on NODE3 is not a candidate for LEAD, because its agent has no promotion score (or -1); to promote stale data anyway, run: cluster resource promote LEAD NODE'
-  - 'no node can take it: NODE1 is down; NODE2 already has COPIES#2; NODE3 already has COPIES#3'
+  - 'no node can take it: NODE1 is down; NODE2 already has an instance of COPIES; NODE3 already has an instance of COPIES'
 then: {MAIN: null, COPIES#1: null, COPIES#2: NODE2, COPIES#3: NODE3}

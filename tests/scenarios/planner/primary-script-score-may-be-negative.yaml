@@ -10,5 +10,5 @@ plan:
   - nobody takes COPIES#1
 because:
   - NODE1 went down; NODE3 is the only node that can take it; the replica on NODE2 has a lower promotion score than another
-  - 'no node can take it: NODE1 is down; NODE2 already has COPIES#2; NODE3 already has COPIES#3'
+  - 'no node can take it: NODE1 is down; NODE2 already has an instance of COPIES; NODE3 already has an instance of COPIES'
 then: {MAIN: NODE3, COPIES#1: null, COPIES#2: NODE2, COPIES#3: NODE3}

@@ -12,5 +12,5 @@ plan:
   - nobody takes COPIES#3
 because:
   - NODE3 went down; NODE1 is the only node that can take it; the replica on NODE2 is not a candidate for LEAD, because its agent has no promotion score (or -1)
-  - 'no node can take it: NODE1 already has COPIES#1; NODE2 already has COPIES#2; NODE3 is down'
+  - 'no node can take it: NODE1 already has an instance of COPIES; NODE2 already has an instance of COPIES; NODE3 is down'
 then: {MAIN: NODE1, COPIES#1: NODE1, COPIES#2: NODE2, COPIES#3: null}

@@ -11,5 +11,5 @@ plan:
 because:
   - the group was created; NODE2 is the first preferred owner that can take it; NODE3 is not a possible owner of DB, which LEAD promotes
   - the instance was added; NODE1 is one of the nodes that can take it
-  - the instance was added; NODE2 is the only node that can take it; NODE1 already has COPIES#1; NODE3 is not a possible owner of DB#2
+  - the instance was added; NODE2 is the only node that can take it; NODE1 already has an instance of COPIES; NODE3 is not a possible owner of DB
 then: {MAIN: NODE2, COPIES#1: NODE1, COPIES#2: NODE2}

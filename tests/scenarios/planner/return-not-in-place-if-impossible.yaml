@@ -7,5 +7,5 @@ event: [NODE1 dies, APP must not run on NODE1, NODE1 returns]
 plan:
   - assign SQL to NODE2
 because:
-  - 'NODE1 went down: it is silent; NODE2 is one of the nodes that can take it'
+  - NODE1 went down (it is silent); NODE2 is one of the nodes that can take it
 then: {SQL: NODE2}

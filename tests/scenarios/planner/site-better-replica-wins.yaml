@@ -11,5 +11,5 @@ plan:
   - nobody takes DB#2
 because:
   - N2 went down; S1 is the only node that can take it; the replica on N1 has a lower promotion score than another; the replica on S2 has a lower promotion score than another
-  - 'no node can take it: N1 already has DB#1; N2 is down; S1 already has DB#3; S2 already has DB#4'
+  - 'no node can take it: N1 already has an instance of DB; N2 is down; S1 already has an instance of DB; S2 already has an instance of DB'
 then: {MAIN: S1, DB#1: N1, DB#2: null, DB#3: S1, DB#4: S2}

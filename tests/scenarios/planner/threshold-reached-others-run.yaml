@@ -9,6 +9,6 @@ plan:
   - deny SQL
   - move WEB NODE1 -> NODE2 (a resource failed)
 because:
-  - APP failed; but 2 of 2 failovers used in the last 6 h; it will be retried there
+  - APP failed; but it has reached its FailoverThreshold of 2 in 6 h; it will be retried there
   - SITE failed; NODE2 is the next node that can take it
 then: {SQL: NODE1, WEB: NODE2}

@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - APP failed; but 2 of 2 failovers used in the last 6 h; it will be retried there
+  - APP failed; but it has reached its FailoverThreshold of 2 in 6 h; it will be retried there
 then: {SQL: NODE1}

@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - APP failed; but 0 of 0 failovers used in the last 6 h; it will be retried there
+  - APP failed; but its FailoverThreshold is 0; it will be retried there
 then: {SQL: NODE1}

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 
 import pytest
 
+from clussvc.migrations.sentences.secrets import without_quoted_secrets
 from clussvc.model.security.certificate_expiry import has_expired, issue_time_ms
-from clussvc.model.security.redaction import Redactor, texts_of_property, texts_of_secret
+from clussvc.model.security.redaction import Redactor, texts_of_property, texts_of_secret, without_quoted_values
 from clussvc.model.security.secrets import looks_secret, masked_value, with_secrets_kept
 from clussvc.model.service_log.lines import LogLine
 
@@ -148,7 +150,8 @@ def test_known_secrets_are_found_when_cut_off_or_encoded(text):
 )
 def test_log_lines_of_the_earlier_release_lose_their_former_secrets(message):
     rest = f"message={json.dumps(message)} cursor=7000"
-    line = Redactor(names=["Licence"]).log_line(f"2026-01-01T00:00:00Z info     admin.refused {rest}")
+    mask_quoted = partial(without_quoted_secrets, marked={"licence"})
+    line = Redactor().log_line(f"2026-01-01T00:00:00Z info     admin.refused {rest}", mask_quoted)
     fields = LogLine(at_ms=0, node="", level="", event="", rest=line).fields
     assert "hunter" not in line
     assert (fields["message"][:20], fields["cursor"]) == (message[:20], "7000")
@@ -198,3 +201,12 @@ def test_the_working_directory_and_a_variable_in_brackets_are_not_secret(text):
 @pytest.mark.parametrize("form", ["UID=a;PWD={}", "MYSQL_PWD={}"])
 def test_a_password_may_start_with_a_slash(form):
     assert form.format("***") == masked_value(form.format("/X9y"))
+
+
+def test_an_objection_loses_the_secrets_that_it_quotes():
+    problem = "Mode is 'x'; it must be run or skip; Seat is 7; it must be 17 or 7.5"
+
+    assert (
+        without_quoted_values(problem, ["x", 7])
+        == "Mode is '***'; it must be run or skip; Seat is '***'; it must be 17 or 7.5"
+    )

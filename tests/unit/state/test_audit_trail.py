@@ -4,17 +4,30 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
+from clussvc.migrations.sentences.secrets import without_quoted_secrets
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import RequestedBy, Signed
+from clussvc.model.facts.changes.objects import GroupRenamed, ValueSet
+from clussvc.model.facts.groups.events import GroupMoving
+from clussvc.model.facts.groups.reasons import MovedBy
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId
 from clussvc.model.records import NOBODY, Author, ValueChange
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
+from clussvc.model.states import MoveCause
 from clussvc.state.apply.entry import Applied, apply
+from clussvc.state.audit_trail import value_change
+from clussvc.state.secret_events import redacted
 from clussvc.state.updates import (
     Batch,
     CreateGroup,
     CreateResource,
     DeleteResource,
+    MoveGroup,
     Proposal,
     Rename,
     SetNetworkProperties,
@@ -28,7 +41,11 @@ ALICE = Author(who="alice", place="192.0.2.9", why="CHG-17")
 SHOP = TypeDeclaration(
     name="Shop",
     description="",
-    private=(PropertyInfo(name="Path", kind="S"), PropertyInfo(name="Password", kind="S", secret=True)),
+    private=(
+        PropertyInfo(name="Path", kind="S"),
+        PropertyInfo(name="Password", kind="S", secret=True),
+        PropertyInfo(name="Seat", kind="D", maximum=9_999),
+    ),
 )
 
 
@@ -118,3 +135,60 @@ def test_the_author_is_encoded() -> None:
     authored = proposal(Rename(kind="group", id=SQL, name="DB"))
 
     assert codec.decode_proposal(codec.encode_proposal(authored)) == authored
+
+
+def test_the_signature_wraps_the_event() -> None:
+    (record,) = asked(cluster(), Rename(kind="group", id=SQL, name="DB")).records
+
+    assert record.message == Signed(event=GroupRenamed(old="SQL", new="DB"), who="alice", why="CHG-17")
+    assert record.because == RequestedBy(who="alice", why="CHG-17")
+
+
+def test_an_event_that_names_its_author_is_not_signed_again() -> None:
+    move = MoveGroup(group=SQL, to=None, cause=MoveCause.ADMIN, because=MovedBy(who="alice", why="CHG-17"))
+    (record,) = asked(cluster(), move).records
+
+    assert isinstance(record.message, GroupMoving)
+
+
+@pytest.mark.parametrize(("name", "value"), [("Path", "zq"), ("Seat", 4711)])
+def test_a_value_that_is_marked_secret_later_leaves_the_fields_too(name, value) -> None:
+    (record,) = asked(cluster(), SetResourceProperties(resource=APP, private={name: value})).records
+    hidden = redacted(record, Redactor(), frozenset({("resource", "APP", name.casefold())}))
+
+    assert str(value) in repr(facts_of(record))
+    assert str(value) not in repr((hidden, facts_of(hidden)))
+    assert ValueSet.within(hidden.message).new == MASK
+
+
+@pytest.mark.parametrize(
+    ("update", "secret"),
+    [
+        (
+            SetResourceProperties(resource=APP, private={"Path": "/b"}, expected_private={"Password": "hunter2"}),
+            "hunter",
+        ),
+        (SetResourceProperties(resource=APP, private={"Password": 4711}), "4711"),
+        (SetResourceProperties(resource=APP, common={"SecretProperties": ("Seat",)}, private={"Seat": 47110}), "47110"),
+    ],
+)
+def test_a_refusal_quotes_no_secret(update, secret) -> None:
+    refusal = asked(cluster(), update).refusal
+
+    assert MASK in refusal.message
+    assert secret not in repr(refusal.to_plain())
+
+
+def test_secret_files_are_compared_by_their_paths() -> None:
+    old = ("/etc/a\nhunter1", "/etc/b\nhunter2", "/etc/c\nhunter3")
+    new = ("/etc/a\nhunter4", "/etc/b\nhunter2", "/etc/d\nhunter5")
+    change = value_change("resource", "APP", "Parameters/SecretConfigFiles", old, new, secret=True, to_show=True)
+
+    assert change.old == MASK
+    assert change.new == ("/etc/a changed (secret)", "/etc/c removed (secret)", "/etc/d added (secret)")
+
+
+def test_the_log_line_of_an_event_can_be_masked_later() -> None:
+    (record,) = asked(cluster(), SetResourceProperties(resource=APP, private={"Path": "zq"})).records
+
+    assert "zq" not in without_quoted_secrets(str(record.message), {"path"})

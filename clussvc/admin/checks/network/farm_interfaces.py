@@ -29,7 +29,7 @@ def shared_interface_refusal(before: Config, after: Config, notes: list[str]) ->
         is_second_in_use = second.wanted and (was_wanted or not first.wanted)
         problem = _describe(first, second, place) if is_second_in_use else _describe(second, first, place)
         if first.wanted and second.wanted:
-            return Report.of("interface-taken", Win32.IPADDR_IN_USE, "{message} Nothing was changed.", message=problem)
+            return Report.of("interface-taken", Win32.IPADDR_IN_USE, "{message}{unchanged}", message=problem)
         if any(farm.resource.id not in before.resources for farm in (first, second)) and problem not in notes:
             notes.append(problem)
     return None

@@ -35,7 +35,7 @@ def violation_refusal(access: ClusterAccess, before: Config, after: Config) -> R
     # A pair of resources reports its violation twice.
     alike = [*dict.fromkeys(violation for violation in added if violation.code == added[0].code)]
     text = " ".join(f"{violation.summary} {violation.remedy}" for violation in alike[:SHOWN_MAX])
-    return Report.of(added[0].code, Win32.INVALID_PARAMETER, "{text} Nothing was changed.", text=text)
+    return Report.of(added[0].code, Win32.INVALID_PARAMETER, "{text}{unchanged}", text=text)
 
 
 def _identities(violation: Violation) -> set[tuple[str, str]]:

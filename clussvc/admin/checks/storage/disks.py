@@ -67,7 +67,7 @@ def reserved_for_resources(access: ClusterAccess, config: Config, location: str)
             "disk-in-use",
             Win32.IPADDR_IN_USE,
             "{location} belongs to resource {resource!r}, whose data a quorum disk would erase. Choose another disk,"
-            " or delete that resource first. Nothing was changed.",
+            " or delete that resource first.{unchanged}",
             location=masked_text(location),
             resource=user.name,
         )
@@ -93,8 +93,7 @@ def second_user_refusal(access: ClusterAccess, before: Config, after: Config, *,
         return Report.of(
             "disk-in-use",
             Win32.IPADDR_IN_USE,
-            "The disk {disk} of resource {resource!r} is also {user}, as {other}. Choose another disk."
-            " Nothing was changed.",
+            "The disk {disk} of resource {resource!r} is also {user}, as {other}. Choose another disk.{unchanged}",
             disk=new.disk,
             resource=new.resource.name,
             user=f"the disk of resource {other.resource.name!r}" if other.resource else "the quorum disk",

@@ -42,7 +42,7 @@ def consent_refusal(access: ClusterAccess, before: Config, after: Config) -> Rep
                 " cluster can use, and there is no fence device for {nodes}. A paused machine that resumes after a"
                 " failover could damage the data. Create a fence device for each node, or accept the risk with the"
                 " common property FencingRequired=0 of the resource (with a template: fencing_required=0)."
-                " Nothing was changed.",
+                "{unchanged}",
                 resource=resource.name,
                 disk=min(added),
                 nodes=", ".join(map(after.node_name, unfenced[:NAMES_MAX])),

@@ -6,6 +6,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.model import reports
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit_entries import TokenRefused
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
@@ -77,8 +78,7 @@ def _token_refusal(access: ClusterAccess, caller: Caller, *, in_batch: bool) -> 
         message = Message(template, token=token.name, date=stamp(token.expires_ms)[:10])
     else:
         return None
-    what = f"the expired token {token.name}" if token else "an unknown token"
-    event = f"A request from {caller.address} with {what} was refused."
+    event = TokenRefused(address=caller.address, expired=token.name if token else "")
     access.audit("token_refused", event, Author(place=caller.address), warning=True)
     return Report(code="access-denied", status=Win32.ACCESS_DENIED, message=message)
 

@@ -12,6 +12,7 @@ from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
+from clussvc.model.facts.changes.audit_entries import ResourceJobStarted
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.objects.resources import Resource
@@ -48,10 +49,8 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
     }
     state = ask_job(handler, node.name, job_id, package=manifest.word, start=start)
     if not is_read_only:
-        template = "The job {name!r} of {resource!r} was started on {node}."
-        handler.access.audit(
-            "resource-job", Message(template, name=name[:100], resource=resource.name, node=node.name), handler.author
-        )
+        message = ResourceJobStarted(name=name[:100], resource=resource.name, node=node.name)
+        handler.access.audit("resource-job", message, handler.author)
     return state
 
 

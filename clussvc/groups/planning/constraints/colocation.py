@@ -10,6 +10,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import constraint_obstacle, ownership_obstacle, rejection
 from clussvc.groups.planning.sites import site_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.constraints import CannotFollow, NoRoomTogether
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -97,7 +98,7 @@ def joint_obstacle(hosting: Hosting, members: Sequence[Group], node: NodeId) -> 
         if reason is None and is_wanted(config, member):
             reason = hosting.outlook.local_obstacle(member, node)
         if reason is not None:
-            return reason if member.id == members[0].id else f"{member.name} could not follow ({reason})"
+            return reason if member.id == members[0].id else CannotFollow(group=member.name, because=reason)
     return None
 
 
@@ -109,7 +110,7 @@ def joint_shortage(outlook: Outlook, members: Sequence[Group], node: NodeId) -> 
         return None
     if not users[1:]:
         return outlook.reserved.shortage(users[0], node)
-    return f"{config.node_name(node)} has no room for {' and '.join(user.name for user in users[:5])} together"
+    return NoRoomTogether(node=config.node_name(node), groups=tuple(user.name for user in users[:5]))
 
 
 def is_held(outlook: Outlook, group: Group) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import cached_property
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.constraints import InstanceUnavailable, MustRunWith
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, StartWait
@@ -90,13 +91,12 @@ class Outlook:
                 ((where, state),) = offers.items()
                 if where is None or state < Availability.MOVING:
                     return describe_need(self.config, provider, state)
-                return f"it must run together with {provider.name}, which is on {self.config.node_name(where)}"
+                return MustRunWith(group=provider.name, node=self.config.node_name(where))
             if state is None or state < Availability.MOVING:
                 if not provider.parallel:
                     return describe_need(self.config, provider, state)
-                return (
-                    f"its provider {provider.name} {'does not run' if state is None else state.phrase} on {member.name}"
-                )
+                state_name = "absent" if state is None else state.key
+                return InstanceUnavailable(provider=provider.name, state=state_name, node=member.name)
         return unmet_condition(group, member) if group.node_conditions else None
 
     @property

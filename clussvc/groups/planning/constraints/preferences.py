@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.promotion import is_leadership, promotion_obstacle
+from clussvc.model.facts.groups.constraints import DependentCannotRun, ProviderNotOnNode
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.state.checks.eligibility import check_possible_owner
@@ -36,7 +37,7 @@ def _criteria(outlook: Outlook, group: Group, nodes: Collection[NodeId], for_dep
         unsuitable = sorted(set(nodes).difference(_shared_nodes(outlook, together, nodes)))
         if len(unsuitable) < len(nodes):
             companions.append(dependent)
-        yield {node: f"its dependent {dependent.name} cannot run on {config.node_name(node)}" for node in unsuitable}
+        yield {node: DependentCannotRun(dependent=dependent.name, node=config.node_name(node)) for node in unsuitable}
     for provider in named(config, group.soft_local_dependencies):
         yield _without(outlook, provider, nodes)
 
@@ -45,7 +46,7 @@ def _without(outlook: Outlook, provider: Group, nodes: Collection[NodeId]) -> Av
     """Return the nodes on which a parallel provider is not online, or on which another provider is not expected."""
     offers, needed = outlook.offers(provider), Availability.UNSETTLED if provider.parallel else Availability.MOVING
     return {
-        node: f"{provider.name} is not online on {outlook.config.node_name(node)}"
+        node: ProviderNotOnNode(provider=provider.name, node=outlook.config.node_name(node))
         for node in nodes
         if offers.get(node, Availability.OFFLINE) < needed
     }

@@ -10,6 +10,7 @@ from clussvc.groups.planning.constraints.outlook import is_tentative
 from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_policy import scheduled_failback
 from clussvc.groups.planning.optional_moves import Purpose
+from clussvc.model.facts.groups.constraints import HasRival, ProviderNotOnNode
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -55,7 +56,7 @@ def follow_soft_provider(draft: Draft, group: Group) -> bool:
         settled = (node for node in online if _sessions_have_settled(draft, provider, owner, node))
         if (target := voluntary_target(draft, group, settled, Purpose.SOFT_PROVIDER)) is not None:
             there, here = draft.config.node_name(target), draft.config.node_name(owner)
-            because = f"{provider.name} is online on {there}, but not on {here}"
+            because = ProviderNotOnNode(provider=provider.name, node=here, online_on=there)
             draft.move_together(with_followers(draft.outlook, group), target, MoveCause.DEPENDENCY, because)
             return True
     return False
@@ -90,7 +91,7 @@ def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:
             continue
         if (target := voluntary_target(draft, group, conflict_free_nodes(draft, group), Purpose.SEPARATE)) is None:
             continue
-        because = f"it has anti-affinity with {other.name}, and {draft.config.node_name(target)} is free"
+        because = HasRival(rival=other.name, free_node=draft.config.node_name(target))
         due = scheduled_failback(draft.config, group, target, because, draft.now_ms, draft.uptimes.get(target))
         if due.opens_ms is None:
             draft.move_together(with_followers(draft.outlook, group), target, MoveCause.FAILBACK, because)

@@ -10,6 +10,9 @@ from clussvc.groups.planning.constraints.displacement import cheapest_displaceme
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.draft import Blocked, Draft
 from clussvc.groups.planning.placement import Choice, constraint_obstacle
+from clussvc.model.facts.groups.constraints import DisplacedBy, HasRival, Pinned, StartRequestedOn
+from clussvc.model.facts.groups.reasons import explained
+from clussvc.model.facts.groups.waits import AwaitsAttribute, AwaitsRoom, AwaitsSoftProvider
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -19,6 +22,7 @@ from clussvc.state.constraints.availability import Availability, describe_need, 
 from clussvc.state.constraints.capacity import Usage, demand
 from clussvc.state.constraints.conditions import missing_attribute
 from clussvc.state.constraints.dependencies import all_firm_providers, dependents, instances_or_self, is_wanted, named
+from clussvc.state.result import declared_name
 from clussvc.state.updates import AllowStart
 
 SOFT_WAIT_MS: Final = 300_000
@@ -35,7 +39,7 @@ def review_owner(draft: Draft, group: Group) -> None:
     missing = missing_attribute(group, draft.config.nodes[owner]) if owner in group.preferred_owners else None
     if missing and draft.waits(group.wait_since_ms, LOCAL_START_WAIT_MS):
         # The agent that sets it may have been started at the same time, and finish on another node first.
-        draft.waiting[group.id] = f"its preferred owner {draft.config.node_name(owner)} has no attribute {missing} yet"
+        draft.waiting[group.id] = AwaitsAttribute(node=draft.config.node_name(owner), attribute=missing)
         return
     if group.wait is StartWait.PINNED or maintenance_reason(draft.config, group):
         choice = _stay_pinned(draft, group, owner, reason)
@@ -51,7 +55,7 @@ def review_owner(draft: Draft, group: Group) -> None:
         draft.hosting.put(group, owner)
         await_start(draft, group)
     else:
-        because = choice.because if reason is None or reason in choice.because else f"{reason}; {choice.because}"
+        because = explained(reason or "", choice.because)
         cause = MoveCause.FIRST_PLACEMENT if group.wait is StartWait.ANY_NODE else MoveCause.DEPENDENCY
         draft.move(group, choice.node, cause, because)
 
@@ -62,9 +66,8 @@ def _stay_pinned(draft: Draft, group: Group, owner: NodeId, reason: str | None) 
     only_room = draft.outlook.local_obstacle(group, owner) is None
     if only_room and (victims := cheapest_displacements(draft.outlook, group, [owner]).get(owner)):
         return Choice(node=owner, because="", displaced=tuple(victims))
-    held = maintenance_reason(draft.config, group)
-    pin = f"the {held}" if held else f"an administrator asked for it to start on {draft.config.node_name(owner)}"
-    return Choice(node=None, because=f"{reason}, and {pin}")
+    pin = maintenance_reason(draft.config, group) or StartRequestedOn(node=draft.config.node_name(owner))
+    return Choice(node=None, because=Pinned(obstacle=reason, pin=pin))
 
 
 def _better_node(draft: Draft, group: Group, owner: NodeId) -> Choice | None:
@@ -82,8 +85,10 @@ def _better_node(draft: Draft, group: Group, owner: NodeId) -> Choice | None:
     reason = avoided_nodes(draft.outlook, group, (owner, choice.node)).get(owner)
     other = draft.hosting.anti_affinity_conflict(group, owner, started_only=True) if free else None
     if other is not None and not draft.hosting.anti_affinity_conflict(group, choice.node, started_only=True):
-        reason = f"it has anti-affinity with {draft.config.groups[other].name} on {draft.config.node_name(owner)}"
-    return None if reason is None else replace(choice, because=f"{reason}; {choice.because}")
+        reason = HasRival(
+            rival=declared_name(draft.config, draft.config.groups[other]), node=draft.config.node_name(owner)
+        )
+    return None if reason is None else replace(choice, because=explained(reason, choice.because))
 
 
 def block(draft: Draft, group: Group, choice: Choice) -> None:
@@ -111,7 +116,7 @@ def displace(draft: Draft, group: Group, choice: Choice) -> None:
         draft.outlook.reserved.remove(victim)
         if victim.move is None and victim.id not in draft.moved and may_be_running(draft.config, victim):
             theirs, own = map(draft.outlook.precedence.priority, (group, victim))
-            because = f"it is displaced by {group.name}, whose priority {theirs} is higher than {own}"
+            because = DisplacedBy(group=group.name, priority=theirs, own_priority=own)
             draft.move(victim, None, MoveCause.DISPLACED, because)
 
 
@@ -152,7 +157,7 @@ def allow_starts(draft: Draft, limit: int | None) -> None:
 
 def _awaited_room(draft: Draft, users: Iterable[Group]) -> str:
     leaving = [each.name for each in users if draft.outlook.reserved.nodes.get(each.id) != each.owner]
-    return f"its node has no room until {', '.join(leaving[:5]) or 'another group'} has stopped"
+    return AwaitsRoom(groups=tuple(leaving[:5]))
 
 
 def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
@@ -174,5 +179,5 @@ def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
         states = outlook.offers(provider).values()
         starts = Availability.STARTING in states or Availability.MOVING in states
         if starts and draft.waits(since_ms, SOFT_WAIT_MS):
-            return f"it waits up to {SOFT_WAIT_MS // 60_000} minutes for {provider.name} to come online"
+            return AwaitsSoftProvider(provider=provider.name, limit_ms=SOFT_WAIT_MS)
     return None

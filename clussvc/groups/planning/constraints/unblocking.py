@@ -20,12 +20,13 @@ from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_delay import remaining_delay_ms
 from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.groups.readiness import unready_nodes
+from clussvc.model.facts.groups.candidates import MoveWouldHelp, with_advice
+from clussvc.model.facts.groups.constraints import DependentCannotRun, MakesRoom
+from clussvc.model.facts.groups.waits import AwaitsMove
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.messages import extended_reason
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
-from clussvc.model.suggestions import command
 from clussvc.state.apply.ownership import requested_start_node
 from clussvc.state.constraints.availability import Availability
 from clussvc.state.constraints.capacity import Usage, demand, needs_permission
@@ -58,7 +59,7 @@ def unblock(draft: Draft) -> None:
                 proposed = proposed or remedy
                 continue
             draft.blocked.remove(blocked)
-            draft.waiting[group.id] = f"{remedy.members[0].name} has to move to {config.node_name(remedy.target)} first"
+            draft.waiting[group.id] = AwaitsMove(group=remedy.members[0].name, node=config.node_name(remedy.target))
             if _is_premature(draft, group, remedy):
                 break
             draft.move_together(remedy.members, remedy.target, MoveCause.FAILBACK, remedy.because)
@@ -66,9 +67,9 @@ def unblock(draft: Draft) -> None:
             return
         else:
             if proposed is not None:
-                move = command("group", "move", proposed.members[0].name, config.node_name(proposed.target))
-                advice = f"; a manual move caused this, and it can run after: {move}"
-                because = extended_reason(blocked.because, advice)
+                target = config.node_name(proposed.target)
+                advice = MoveWouldHelp(group=proposed.members[0].name, node=target, undoes_manual_move=True)
+                because = with_advice(blocked.because, advice)
                 draft.blocked[draft.blocked.index(blocked)] = replace(blocked, because=because)
 
 
@@ -141,7 +142,7 @@ def _provider_moves(draft: Draft, group: Group, evict: _RoomSearch | None = None
     while options:
         cheapest = min(options.values(), key=len)
         target = draft.best_of(cheapest[0], [node for node, members in options.items() if members == cheapest])
-        because = f"its dependent {group.name} cannot run on {draft.config.node_name(cheapest[0].owner)}"
+        because = DependentCannotRun(dependent=group.name, node=draft.config.node_name(cheapest[0].owner))
         yield _Remedy(options.pop(target), target, because, target)
 
 
@@ -195,7 +196,7 @@ class _RoomSearch:
             if leader.id not in self._targets:
                 self._targets[leader.id] = draft.optional_target(members, draft.config.nodes, Purpose.UNBLOCK)
             if (target := self._targets[leader.id]) is not None:
-                because = f"it makes room for {group.name} on {draft.config.node_name(leader.owner)}"
+                because = MakesRoom(group=group.name, node=draft.config.node_name(leader.owner))
                 yield _Remedy(members, target, because, leader.owner)
 
     def _sets_in_the_way(self, group: Group, node: NodeId) -> list[list[Group]]:

@@ -33,6 +33,7 @@ class Signed(Fact, code="signed"):
 
     event: Text
     who: str
+    """Empty if the event names the administrator itself. ``Record.author`` always does."""
     why: str = ""
     undone: int = 0
     """The number of the change that the event undoes, unless the event names it."""

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
+from clussvc.model.facts.changes.audit import Signed
 from clussvc.model.facts.fact import Fact
+from clussvc.model.security.mask import MASK
 from clussvc.model.service_log.lines import format_duration, format_time
 
 
@@ -14,10 +17,18 @@ class ValueSet(Fact, code="value-set"):
     name: str
     old: int | str | None = None
     new: int | str | None = None
+    in_units: bool = False
+    """A common property is shown with its unit, as the Linux-style commands do."""
 
     def wording(self) -> str:
         if self.new is None:
             return f"{self.name} removed (it was {self.old!r})"
+        if self.old == self.new == MASK:
+            return f"{self.name} changed (secret)"
+        if self.in_units:
+            from clussvc.model.properties.common import in_difference
+
+            return f"{self.name} from {in_difference(self.name, self.old)} to {in_difference(self.name, self.new)}"
         return f"{self.name} to {self.new!r}" if self.old is None else f"{self.name} from {self.old!r} to {self.new!r}"
 
 
@@ -234,3 +245,14 @@ class MaintenanceExpired(Fact, code="maintenance-expired"):
 
     def wording(self) -> str:
         return "the maintenance period expired"
+
+
+def with_values(message: str, change: Callable[[ValueSet], ValueSet]) -> str:
+    """Return the message of an event with ``change`` applied to its values. The same object if that changes nothing."""
+    if isinstance(message, Signed):
+        event = with_values(message.event, change)
+        return message if event is message.event else message.with_fields(event=event)
+    if isinstance(message, PropertiesSet):
+        values = tuple(map(change, message.values))
+        return message if values == message.values else message.with_fields(values=values)
+    return message

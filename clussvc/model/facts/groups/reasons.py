@@ -215,3 +215,195 @@ class FailoverRefused(Fact, code="failover-refused"):
 
     def wording(self) -> str:
         return f"{self.request}; but {self.obstacle}"
+
+
+class Draining(Fact, code="draining"):
+    """The group's node is being drained."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} is being drained for maintenance"
+
+
+class BeingPatched(Fact, code="being-patched"):
+    """The group's node is being patched."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} is being patched"
+
+
+class ReturnAfterDrain(Fact, code="return-after-drain"):
+    """The group returns to the node from which it was drained."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} owned it before the drain and has been resumed"
+
+
+class StartOverdue(Fact, code="start-overdue"):
+    """The owner has not begun to start the group."""
+
+    node: str
+    limit_ms: int
+
+    def wording(self) -> str:
+        return f"{self.node} did not start it within {self.limit_ms // 1000} s"
+
+
+class PreviousOwner(Fact, code="previous-owner"):
+    """The group returns to its last owner, which is available again."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} was also its previous owner"
+
+
+class OnlyStopped(Fact, code="only-stopped"):
+    """The group had to stop for a constraint, and keeps its node."""
+
+    def wording(self) -> str:
+        return "it only had to stop, and will start there again"
+
+
+class ReturnsTo(Fact, code="returns-to"):
+    """The group returns to its last owner, because no other node is better."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"it returns to {self.node}"
+
+
+class TargetLost(Fact, code="target-lost"):
+    """The target of a move can no longer take the group."""
+
+    because: Text
+    obstacle: Text
+
+    def wording(self) -> str:
+        return f"{self.because}, but {self.obstacle}"
+
+
+class WaitedForOwner(Fact, code="waited-for-owner"):
+    """The FailoverDelay of the group has passed."""
+
+    node: str
+    delay_ms: int
+
+    def wording(self) -> str:
+        return f"it has waited {round(self.delay_ms / 1000, 1):g} s for {self.node} (FailoverDelay)"
+
+
+class PromotionWouldWait(Fact, code="promotion-would-wait"):
+    """Another node could become the primary sooner than the owner."""
+
+    delay: Text
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.delay}, while {self.node} is in sync and has nothing left to apply"
+
+
+class DependentLostNetwork(Fact, code="dependent-lost-network"):
+    """The group moves with a dependent group that has lost a client network."""
+
+    loss: Text
+    dependent: str
+
+    def wording(self) -> str:
+        return f"{self.loss}, which its dependent {self.dependent} needs"
+
+
+class Rebalancing(Fact, code="rebalancing"):
+    """The move is part of 'cluster rebalance'."""
+
+    because: Text
+
+    def wording(self) -> str:
+        return f"rebalance: {self.because}"
+
+
+class NotOnPreferredNode(Fact, code="not-on-preferred-node"):
+    """A node that the group prefers could take it."""
+
+    is_site: bool = False
+
+    def wording(self) -> str:
+        return "it is not in its preferred site" if self.is_site else "it is not on its best available preferred owner"
+
+
+class NodeIsCrowded(Fact, code="node-is-crowded"):
+    """Another node runs fewer groups."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} runs more groups than the new node"
+
+
+class NoLongerWanted(Fact, code="no-longer-wanted"):
+    """A failover is denied because the failed resource was taken offline."""
+
+    def wording(self) -> str:
+        return "the resource is no longer wanted online"
+
+
+class BeingTried(Fact, code="being-tried"):
+    """A failover is denied because a deployment or a rolling restart is trying the group."""
+
+    operation: int
+
+    def wording(self) -> str:
+        return f"operation {self.operation} is trying it on this node"
+
+
+class FailoversUsed(Fact, code="failovers-used"):
+    """How many of the failovers that FailoverThreshold allows the group has used."""
+
+    used: int
+    threshold: int
+    period_h: int
+
+    def wording(self) -> str:
+        if not self.threshold:
+            return "FailoverThreshold is 0"
+        return f"{self.used or 'none'} of {self.threshold} failovers used in the last {self.period_h} h"
+
+
+class ThresholdReached(Fact, code="threshold-reached"):
+    """A failover is denied because the group has reached its FailoverThreshold."""
+
+    threshold: int
+    period_h: int
+
+    def wording(self) -> str:
+        if not self.threshold:
+            return "its FailoverThreshold is 0; it will be retried there"
+        return (
+            f"it has reached its FailoverThreshold of {self.threshold} in {self.period_h} h; it will be retried there"
+        )
+
+
+class PreferredNodeAvailable(Fact, code="preferred-node-available"):
+    """A node that the group prefers to its owner can take it."""
+
+    node: str
+    owner: str
+    site: str = ""
+    """The preferred site, if the node is not a preferred owner."""
+    is_only: bool = True
+    """No other node can have triggered the failback."""
+
+    def wording(self) -> str:
+        if self.site:
+            return f"{self.node} is in its preferred site {self.site} and can take it"
+        if self.is_only:
+            return f"{self.node} can take it again and is preferred to {self.owner}"
+        return (
+            f"a node that it prefers to {self.owner} has become available; {self.node} is the best one that can take it"
+        )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.model.facts.changes.audit import Attributed
 from clussvc.model.facts.fact import Fact, Output, Text
 from clussvc.model.facts.nodes.down import ConfirmedDown, HeartbeatTimeout, Silence
 from clussvc.model.service_log.lines import format_duration
@@ -73,10 +74,8 @@ class BreakingTie(Fact, code="breaking-tie"):
         return "it is unreachable, and fencing breaks the tie"
 
 
-class FenceRequested(Fact, code="fence-requested"):
+class FenceRequested(Attributed, code="fence-requested"):
     """An administrator has requested that the node be fenced."""
-
-    who: str
 
     def wording(self) -> str:
         return f"{self.who} requested it"

@@ -12,10 +12,7 @@ _KINDS: Final = {"fence": "fence device", "resourcetype": "resource type"}
 
 def sections(impact: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
     """Return the impact as titled lists, of which some may be empty."""
-    affected = {
-        key: [f"{one['group']} on {one['node']}: {', '.join(cut(one['resources']))}" for one in impact[key]]
-        for key in ("stops", "starts")
-    }
+    affected = {key: [*map(_describe_affected, impact[key])] for key in ("stops", "starts")}
     moves = [
         f"{one['group']}: {one['source']} -> {one['target']}{'' if one['running'] else ' (not running)'}"
         for one in impact["moves"]
@@ -33,6 +30,13 @@ def sections(impact: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
     ]
     calm = not (impact["stops"] or impact["moves"] or impact["deletes"])
     return [("", ["Nothing would stop, move or be deleted."] if calm else []), *found]
+
+
+def _describe_affected(affected: Mapping[str, Any]) -> str:
+    """Leave out the number of an instance, which its node identifies."""
+    number = f"#{affected['instance']}" if affected.get("instance") else ""
+    resources = [name.removesuffix(number) for name in affected["resources"]]
+    return f"{affected['group'].removesuffix(number)} on {affected['node']}: {', '.join(cut(resources))}"
 
 
 def cut(lines: list[str]) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from clussvc.model.user_input.config_files import FILES, ConfigFile, parse_item
+from clussvc.model.user_input.config_files import FILES, SECRET_FILES, ConfigFile, parse_item
 from clussvc.model.user_input.programs import ENVIRONMENT
 
 LINES_SHOWN: Final = 5
@@ -29,7 +29,12 @@ def changed_variables(change: Mapping[str, Any]) -> list[Mapping[str, Any]]:
 
 
 def file_lines(change: Mapping[str, Any]) -> list[str]:
-    """Describe a change of ConfigFiles by paths and differing lines. Empty for any other change."""
+    """Describe a change of ConfigFiles by paths and differing lines. Empty for any other change.
+
+    For SecretConfigFiles, the service has sent the lines.
+    """
+    if change["name"] == f"Parameters/{SECRET_FILES}" and isinstance(change["new"], list | tuple):
+        return list(change["new"])
     if change["name"] != f"Parameters/{FILES}" or not _has_lists(change):
         return []
     if not any("\n" in item for side in ("old", "new") for item in change[side] or ()):

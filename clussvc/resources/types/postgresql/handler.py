@@ -13,7 +13,7 @@ from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import readers_of
 from clussvc.model import reports
-from clussvc.model.messages import Message
+from clussvc.model.facts.changes.audit_entries import DatabaseJobStarted
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
@@ -56,12 +56,7 @@ class PostgreSQLHandler(PackageHandler):
         values = {"values": self._values(group, target), "other_values": self._values(other, target)}
         state = ask_job(self, node, job_id, start={"job": name, "node": target.name, "arguments": given, **values})
         if not only_reads(name):
-            message = Message(
-                "The PostgreSQL job {name!r} was started on {target}{group}.",
-                name=name[:100],
-                target=target.name,
-                group=group and f" for {group}",
-            )
+            message = DatabaseJobStarted(name=name[:100], node=target.name, group=group or "")
             self.access.audit("database-job", message, self.author)
         return state
 

@@ -74,8 +74,7 @@ def check_installed(path: Path) -> None:
     if not os.access(path, os.X_OK):  # unguarded: the administrator's script, which runs as root
         raise ClusterError(
             "service-not-found",
-            f"this machine is not run by systemd and has no init script {path}: install the service on this node, or"
-            " remove the node from the possible owners",
+            f"this machine is not run by systemd and has no init script {path}: install the service on this node",
         )
 
 

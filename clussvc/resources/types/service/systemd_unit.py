@@ -557,8 +557,8 @@ def check_loaded(unit: UnitStatus) -> None:
     if unit.load == "not-found":
         raise ClusterError(
             "service-not-found",
-            f"systemd knows no unit {unit.id}: install the service here, correct ServiceName"
-            " (systemctl list-unit-files shows all names), or remove this node from the possible owners",
+            f"systemd knows no unit {unit.id}: install the service here, or correct ServiceName"
+            " (systemctl list-unit-files shows all names)",
         )
     if unit.load == "masked":
         raise ClusterError(

@@ -11,6 +11,7 @@ from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
+from clussvc.model.facts.changes.audit_entries import DomainJobStarted
 from clussvc.model.messages import Message
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
@@ -28,12 +29,7 @@ from clussvc.state.resources.known_types import has_capability
 if TYPE_CHECKING:
     from clussvc.resources.types.shares.requests import FileServerRow
 
-_AUDITED: Final = {
-    "join": "joining a domain",
-    "leave": "leaving its domain",
-    "password": "changing its machine password",
-    "chown": "changing the owner of a directory",
-}
+_AUDITED: Final = ("join", "leave", "password", "chown")
 _QUERIES: Final = ("check", "record", "login", "status", "id")
 
 
@@ -81,7 +77,7 @@ class FileServerHandler(PackageHandler):
         start["aliases"] = [alias for each in found["network_names"] for alias in each["Aliases"] or ()]
         state = ask_job(self, target, job_id, start=start)
         if name in _AUDITED:
-            self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
+            self.access.audit("domain-job", DomainJobStarted(resource=resource.name, job=name), self.author)
         return state
 
     @answers(requests.job)

@@ -11,6 +11,7 @@ from typing import Final
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.admin.typed_queries import NoAnswer
 from clussvc.groups.preparations import is_program
+from clussvc.model.facts.changes.audit_entries import CommandStarted
 from clussvc.model.messages import Message
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.hooks import CommandState
@@ -45,8 +46,7 @@ def start_command(
     order = CommandOrder(purpose="run", resource=resource.id, argv=tuple(argv), timeout_s=timeout_s)
     state = ask(handler, chosen, CommandQuestion(id=command_id, start=order))
     program = handler.access.redactor().redact(argv[0]).partition(" ")[0].partition("=")[0]
-    template = "The command {name!r} was started for {resource!r} on {node}."
-    message = Message(template, name=program[:100], resource=resource.name, node=chosen)
+    message = CommandStarted(name=program[:100], resource=resource.name, node=chosen)
     handler.access.audit("resource-job", message, handler.author)
     return state
 

@@ -51,10 +51,8 @@ def check_prepared_nodes(run: Run, _: None) -> None:
 def preflight_failure(problems: Sequence[str], outcome: str) -> Failed:
     """Return the error for the problems that a preflight check has found."""
     text = " ".join(problems[:PROBLEMS_SHOWN])
-    # Monitors report only texts, some of which have this remedy already.
-    if "possible owners" not in text:
-        text += " Fix that on the node, or remove the node from the possible owners."
-    return Failed(Win32.FILE_NOT_FOUND, f"{text} {outcome}", "preflight-failed")
+    remedy = "Fix that on the node, or remove the node from the possible owners."
+    return Failed(Win32.FILE_NOT_FOUND, f"{text} {remedy} {outcome}", "preflight-failed")
 
 
 def start_groups(run: Run, _: None) -> None:

@@ -50,7 +50,7 @@ def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
         " it; NODE4 is paused; NODE1 hosts ERP, which has anti-affinity with SQL."
     )
     assert answer.policies == (
-        "Failover: 0 of 10 failovers used in the last 6 h.",
+        "Failover: none of 10 failovers used in the last 6 h.",
         "Failback: off (AutoFailbackType is 0).",
         "Anti-affinity: avoids the nodes of ERP (NODE1) if possible.",
     )
@@ -113,10 +113,7 @@ def test_failover_beyond_the_threshold_is_allowed_after_a_long_delay() -> None:
 def test_threshold_zero_allows_no_failover() -> None:
     answer = explained(cluster(group("SQL", 1, failover_threshold=0)))
 
-    assert (
-        answer.policies[0]
-        == "Failover: not allowed now; 0 of 0 failovers used in the last 6 h (FailoverThreshold is 0)."
-    )
+    assert answer.policies[0] == "Failover: not allowed now; FailoverThreshold is 0."
 
 
 def test_halted_group_shows_its_retry_time() -> None:
@@ -169,8 +166,8 @@ def test_failback_delay_shows_uptime_failures_and_remaining_time() -> None:
     config = cluster(group("SQL", 1, 3, auto_failback=True, homecoming=True))
 
     assert explain_group(config, SQL, now_ms=NOW_MS, uptimes={N3: NodeUptime(up_ms=9_900, losses=2)}).policies[-1] == (
-        "NODE3 can take it again and is preferred to NODE1, but has been up for only 9 s and has failed 2 times "
-        "recently; failback waits another 31 s."
+        "NODE3 can take it again and is preferred to NODE1, but NODE3 has been up for only 9 s and has failed "
+        "2 times recently; failback waits another 31 s."
     )
 
 
@@ -201,7 +198,7 @@ def parallel(*owners: int | None, anti_affinity: tuple[str, ...] = ()) -> Config
 def test_parallel_group_shows_instances_spare_nodes_and_failover_counts() -> None:
     answer = explain_group(parallel(1, 3), WEB, now_ms=NOW_MS)
 
-    assert answer.owner == "WEB runs in 2 instances: WEB#1 on NODE1, WEB#2 on NODE3."
+    assert answer.owner == "WEB has an instance on NODE1, NODE3."
     assert answer.because == "One instance per node: 4 possible owners, at most 2 (MaxInstances)."
     assert [(each.able, each.words) for each in answer.candidates] == [
         (True, "NODE1 has WEB#1"),
@@ -211,8 +208,8 @@ def test_parallel_group_shows_instances_spare_nodes_and_failover_counts() -> Non
     ]
     assert answer.next == "An instance that exhausts its restarts, or whose node fails, moves to a spare node: NODE2."
     assert answer.policies == (
-        "WEB#1: 0 of 10 failovers used in the last 6 h.",
-        "WEB#2: 0 of 10 failovers used in the last 6 h.",
+        "On NODE1: none of 10 failovers used in the last 6 h.",
+        "On NODE3: none of 10 failovers used in the last 6 h.",
         "Failback: off (AutoFailbackType is 0).",
     )
 
@@ -222,10 +219,10 @@ def test_instance_is_explained_like_a_group() -> None:
     config = parallel(1, 3, anti_affinity=("web",))
     answer = explain_group(config, config.instances_of(WEB)[0].id, now_ms=NOW_MS)
 
-    assert (False, "NODE3 already has WEB#2") in [(each.able, each.words) for each in answer.candidates]
+    assert (False, "NODE3 already has an instance of WEB") in [(each.able, each.words) for each in answer.candidates]
     assert answer.next == (
         "If a resource exhausts its restarts, the group fails over to NODE2: NODE2 is the only other node that "
-        "can take it; NODE3 already has WEB#2; NODE4 is paused."
+        "can take it; NODE3 already has an instance of WEB; NODE4 is paused."
     )
     assert not any("Anti-affinity" in each for each in answer.policies)
 
@@ -233,7 +230,7 @@ def test_instance_is_explained_like_a_group() -> None:
 def test_parallel_group_without_a_spare_node_shows_the_waiting_instance() -> None:
     answer = explain_group(parallel(1, 2, 3, None), WEB, now_ms=NOW_MS)
 
-    assert answer.owner.endswith("WEB#3 on NODE3, WEB#4 without an owner.")
+    assert answer.owner == "WEB has 3 of its 4 instances placed, on NODE1, NODE2, NODE3."
     assert answer.next == (
         "There is no spare node: an instance that exhausts its restarts stays, and one whose node fails has to wait."
     )

@@ -7,7 +7,6 @@ from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.past import describe_outage, preceding_changes
 from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.model.records import Author, HistoryEntry, Record, ValueChange
-from clussvc.model.sentences.reasons import EXCLUDED
 from clussvc.state.object_values import PRIVATE
 
 APP = {"kind": "resource", "object": "App"}
@@ -96,6 +95,6 @@ def test_an_undo_is_offered_only_for_a_cause_that_is_in_effect(later, ending):
 
 
 def test_an_excluded_node_is_not_suspected_of_a_crash():
-    outage = Outage(history(down("A", f"{EXCLUDED}heartbeats from B to A are lost")))
+    outage = Outage(history(down("A", "it was excluded, because heartbeats from B to A are lost")))
     (sentence,) = EvidenceCollector._from_own_log(outage, {})
     assert sentence.startswith("A was still running when it was excluded")

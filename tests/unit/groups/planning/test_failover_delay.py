@@ -33,4 +33,4 @@ def test_status_and_the_late_move_name_the_wait():
 def test_the_explanation_gives_the_current_value_of_auto():
     measured = config(replace(SQL, failover_delay_s=AUTOMATIC_DELAY, start_ms=5_200))
 
-    assert "silent owner for 5.2 s" in " ".join(explain_group(measured, "sql", now_ms=0).policies)
+    assert "Failover delay: 5.2 s" in " ".join(explain_group(measured, "sql", now_ms=0).policies)

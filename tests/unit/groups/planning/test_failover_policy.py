@@ -73,7 +73,7 @@ def test_failover_delay_grows_and_is_long_beyond_the_threshold(
 ) -> None:
     allowance = failover_allowance(group("SQL", 1, failover_threshold=threshold, failovers=(NOW_MS,) * used), NOW_MS)
 
-    assert f"{said} failovers used in the last 6 h" == allowance.because
+    assert said == f"{allowance.because.used} of {allowance.because.threshold}"
     assert (due_ms is None, used >= threshold) == (allowance.due_ms is None, allowance.threshold_reached)
     assert due_ms is None or NOW_MS + due_ms == allowance.due_ms
 

@@ -156,8 +156,7 @@ def test_denied_failover_is_reported_with_its_reason() -> None:
 
     assert answer.changes == ()
     assert answer.steps[-1] == (
-        "Group SQL would stay on NODE1: APP failed; but "
-        "1 of 1 failovers used in the last 6 h; it will be retried there."
+        "Group SQL would stay on NODE1: it has reached its FailoverThreshold of 1 in 6 h; it will be retried there."
     )
 
 

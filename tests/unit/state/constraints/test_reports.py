@@ -68,7 +68,7 @@ def test_failure_analysis_counts_dependents_and_displaced_groups():
     world.do(world.setting("C", {"Uses": "slots=1", "Priority": 1000}))
     assert "Without NODE1, no node could take C" in tolerates_failure(world.config, "node", now_ms=0).because[0]
     assert "by displacing C" in explain_group(world.config, "A", now_ms=0).candidates[2].words
-    assert "0 of 1 slots free" in move_refusal(world.config, world.config.groups["B"], 1).message
+    assert "no slots free" in move_refusal(world.config, world.config.groups["B"], 1).message
     assert move_refusal(world.config, world.config.groups["B"], 3) is None
 
 
