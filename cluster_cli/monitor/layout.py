@@ -167,7 +167,7 @@ def _source_lines(data: MonitorData, columns: int) -> Iterator[tuple[str, Style]
     sure = status["holds_quorum"] and status["phase"] == "member"
     quorum = "with quorum" if status["holds_quorum"] else "WITHOUT QUORUM, so this may be stale"
     phase = "" if status["phase"] == "member" else f"; it {NodePhase(status['phase']).activity}"
-    note = f" ({status['note']})" if status["note"] else ""
+    note = f"; {status['note']}" if status["note"] else ""
     text = f"Seen by {status['node']} {age}, {quorum}{phase}{note}"
     fresh = data.age_s < FRESH_S
     yield from ((each, Style.FAINT if sure and fresh else Style.BAD) for each in wrapped(text, columns, 2))

@@ -9,6 +9,7 @@ from clussvc.diagnostics.rules.link_problems import link_obstacle
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.stability import unstable_nodes
+from clussvc.model.facts.nodes.outages import Stalled
 from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import (
     DEGRADED_MS,
@@ -104,7 +105,8 @@ def unstable_quorum(snapshot: Snapshot) -> Iterator[Problem]:
 
 
 def _describe_last(last: Interruption) -> str:
-    because = masked_text(last.because)
+    # Level 4 stores a stall as a loss of quorum, which was only its effect.
+    because = masked_text(last.because.with_fields() if isinstance(last.because, Stalled) else last.because)
     return f"last for {format_duration(last.duration_ms)} at {format_time(last.began_ms)}, when {because}"
 
 

@@ -7,6 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.model.facts.nodes.outages import PowerLoss, ServiceExit, WatchdogReset
+from clussvc.model.facts.nodes.phases import ResourcesLeft
+from clussvc.model.facts.nodes.releasing import VotesMissing
 from clussvc.model.outages.node import OpenOutage
 from clussvc.monitor.failsafe import fence_record
 from clussvc.service.workers.health_probe import MEMBER_BYTES, try_to_write
@@ -102,3 +104,23 @@ def test_a_record_that_cannot_be_replaced_is_removed(tmp_path, monkeypatch):
     assert try_to_write(tmp_path, MEMBER_BYTES, SignOfLife(clock(130), 3, lambda: None, lambda: True).compose())
 
     assert read(tmp_path) is None
+
+
+def test_the_reason_keeps_its_fields(tmp_path):
+    lost = VotesMissing(silent_ms=(("NODE2", 512),))
+    write(tmp_path, 100, OpenOutage(began_ms=0, because=lost), fence=ResourcesLeft(resources=("DB",)))
+
+    because = read(tmp_path).because
+
+    assert VotesMissing.within(because).silent_ms == (("NODE2", 512),)
+    assert ResourcesLeft.within(because).resources == ("DB",)
+
+
+def test_a_record_of_the_previous_release_gets_its_fact(tmp_path):
+    record = (
+        b'{"boot": 3, "written_ms": 100000, "began_ms": 99000, "uncertainty_ms": 0, "planned": false, "self_fence": "",'
+        b' "because": "quorum was lost: NODE2 had not answered for 0.5 s"}\n'
+    )
+    assert not try_to_write(tmp_path, MEMBER_BYTES, record)
+
+    assert VotesMissing.within(read(tmp_path).because).silent_ms == (("NODE2", 500),)

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.core.events import WitnessChecked
+from clussvc.model.facts.nodes.phases import CatchingUp
 from clussvc.model.settings import VM
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.state.updates import CreateFenceDevice, ReportSelfFencing
@@ -213,7 +214,7 @@ def test_a_lost_method_of_self_fencing(user):
 @pytest.mark.parametrize(("holds_quorum", "code"), [(True, "not-a-member"), (False, "no-quorum")])
 def test_a_node_that_is_catching_up(connect, holds_quorum, code):
     access = FakeAccess()
-    progress = "catching up with the replicated log (entry 60 of 204)"
-    view = replace(access.view(), phase=NodePhase.ASKING, catching_up=progress, note=f"it is {progress}")
+    progress = CatchingUp(entry=60, newest=204)
+    view = replace(access.view(), phase=NodePhase.ASKING, catching_up=progress, note=progress)
     access.view = lambda: replace(view, holds_quorum=holds_quorum)
     assert "Wait until it has joined" in str(connect(access).steps(code))

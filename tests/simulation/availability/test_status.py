@@ -41,7 +41,7 @@ def report(world, name):
 def problems(world, name):
     found = status(world, name).problems
     texts = {each.code: f"{each.sentence} {each.next_step}" for each in found}
-    for wrong in ("power it off", "confirmdown", "force-quorum", "Wait", "is starting", "unhealthy"):
+    for wrong in ("power it off", " off, then run", "confirmdown", "force-quorum", "Wait", "is starting", "unhealthy"):
         assert wrong not in str(texts)
     return texts
 

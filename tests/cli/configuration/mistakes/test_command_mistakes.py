@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.model.facts.nodes.phases import NodeStops
 from clussvc.model.states import NodePhase
 from clussvc.plugin.commands.session import WaitState
 from cluster_cli.commands.administration.configuration import _started_groups
@@ -140,9 +141,9 @@ def test_a_shutdown_names_the_running_operations(web, access):
 
 @pytest.mark.parametrize("phase", [NodePhase.STOPPING, NodePhase.STOPPED])
 def test_a_stopping_node_does_not_give_its_state_as_the_reason(run, access, monkeypatch, phase):
-    view = replace(access.view(), phase=phase, note="it is stopping")
+    view = replace(access.view(), phase=phase, note=NodeStops())
     monkeypatch.setattr(access, "view", lambda: view)
-    assert f"Note: Node NODE1 is {phase.value}.\n" == run("node list --all").stderr
+    assert f"Note: NODE1 {phase.activity}.\n" == run("node list --all").stderr
 
 
 def test_status_shortens_nothing_in_a_pipe_and_names_the_node_of_a_missing_replica(run, access):
