@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.core.events import WitnessChecked
+from clussvc.model.facts.nodes.devices import CredentialRejected
 from clussvc.model.facts.nodes.phases import CatchingUp
 from clussvc.model.settings import VM
 from clussvc.model.states import HealthFault, NodePhase
@@ -152,7 +153,7 @@ def test_a_rejected_witness_credential(user, tmp_path):
     for digit in "12":
         (tmp_path / digit).write_text(f"witness1:sim:{digit * 64}:{'f' * 64}\n")
     user.run(f"cluster quorum set-witness witness://third --credential-file {tmp_path}/1")
-    break_witness(user, "third:3346 rejects the credential (HTTP 401)")
+    break_witness(user, CredentialRejected(server="third:3346", response="HTTP 401", action="read"))
     user.fix("quorum-device-unusable", "cluster quorum", FILE=f"{tmp_path}/2")
 
 

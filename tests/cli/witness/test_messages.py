@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.model.facts.nodes.devices import CredentialRejected
 from clussvc.state.apply.quorum.access import report_quorum_access
 from clussvc.state.updates import ReportQuorumAccess
 from cluster_cli.commands.nodes.quorum import _witness_state
@@ -11,7 +12,7 @@ from tests.cli.syntax.test_linux_style import access, run
 
 __all__ = ["access", "run"]
 
-REJECTED = "third:3346 rejects the credential (HTTP 401)"
+REJECTED = CredentialRejected(server="third:3346", response="HTTP 401", action="read")
 SET = "quorum set-witness witness://third --credential-file payroll"
 
 

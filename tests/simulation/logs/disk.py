@@ -18,6 +18,7 @@ from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuo
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock
@@ -182,7 +183,7 @@ class DiskQuorumLog:
             self._notify_core(machine, ProposalFailed(request=request, fate=failed, detail=detail))
 
         try:
-            command = codec.encode_proposal(action.proposal)
+            command = codec.encode_proposal(action.proposal, machine.config.level if machine.config else LEVEL_MIN)
         except ClusterError as error:
             done(ProposalResult.NOT_APPLIED, error.message)
             return

@@ -20,6 +20,7 @@ from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuo
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure, SlowDisksChanged
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.settings import Timing
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.system import codec
@@ -185,7 +186,7 @@ class RaftLog:
         if member is None:
             return
         try:
-            command = codec.encode_proposal(action.proposal)
+            command = codec.encode_proposal(action.proposal, machine.config.level if machine.config else LEVEL_MIN)
         except ClusterError as error:
             done(Outcome(kind=OutcomeKind.REFUSED, detail=error.message))
             return
