@@ -14,6 +14,14 @@ from functools import partial
 from clussvc.groups.switchover import broken_replication, data_obstacle
 from clussvc.model.config import Config
 from clussvc.model.facts.groups.candidates import PromotionWouldHelp
+from clussvc.model.facts.groups.promotion import (
+    BetterScoreElsewhere,
+    NoReplicaOnNode,
+    PromotionBanned,
+    ReplicaCannotStart,
+    ReplicaNotReady,
+    ScoreTooLow,
+)
 from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
@@ -50,18 +58,18 @@ def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> st
     assert replicas[0].instance_of is not None
     base, name = config.resources[replicas[0].instance_of], config.node_name(node)
     if node not in possible_nodes(config, base.group):
-        return f"{name} is not a possible owner of {base.name}, which {leadership.name} promotes"
+        return NoReplicaOnNode(node=name, replica=base.name, primary=leadership.name, is_possible_owner=False)
     if ban := node_options(config, leadership, node).promotion_ban:
-        return f"the replica on {name} {ban}"
+        return PromotionBanned(node=name, ban=ban)
     if leadership.persistent_state and (unmet := _blocked_replica(config, replicas, node)):
-        return f"the replica on {name} cannot start, because {unmet}"
+        return ReplicaCannotStart(node=name, because=unmet)
     if leadership.persistent_state and (lacking := lacking_data(config, leadership, node)):
         return lacking
     if not leadership.persistent_state or node in leadership.in_step:
         return None
     owners = {config.groups[each.group].owned for each in replicas}
     if None not in owners and node not in owners:
-        return f"{name} has no instance of {base.name}, which {leadership.name} promotes"
+        return NoReplicaOnNode(node=name, replica=base.name, primary=leadership.name)
     return not_a_candidate(config, leadership, node)
 
 
@@ -98,9 +106,7 @@ def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str |
     score = _score(config, leadership, node)
     if score >= 0 or not uses_scores(config, leadership):
         return None
-    return (
-        f"the replica on {name} is not a candidate for {leadership.name}, because its agent has {describe_score(score)}"
-    )
+    return ScoreTooLow(node=name, primary=leadership.name, score=describe_score(score))
 
 
 def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
@@ -148,7 +154,7 @@ def _lost_election(config: Config, leadership: Resource, owner: NodeId) -> str |
             continue
         is_better = _score(config, leadership, node) > _score(config, leadership, owner)
         if is_better and check_can_own(config, group, node) is None:
-            return f"the promotion failed on {config.node_name(owner)}, and {config.node_name(node)} has a higher score"
+            return BetterScoreElsewhere(owner=config.node_name(owner), node=config.node_name(node))
     return None
 
 
@@ -182,8 +188,8 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
         }
         best = max(ranks.values())
         for node in sorted(node for node, rank in ranks.items() if rank < best):
-            how = "has a lower promotion score than another" if node in running else "is not running"
-            reasons[node] = broken[node] or f"the replica on {config.node_name(node)} {how}"
+            state = "lower-score" if node in running else "not-running"
+            reasons[node] = broken[node] or ReplicaNotReady(node=config.node_name(node), state=state)
     return reasons
 
 

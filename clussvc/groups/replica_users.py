@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.promotion import ReplicaNotReady
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import Group
@@ -63,7 +64,9 @@ def reader_obstacle(config: Config, resource: Resource, node: NodeId) -> str | N
     """Return why a reader would have to wait for its replica on that node, or None."""
     replicas = replicas_used_by(config, resource) if is_reader(config, resource) else []
     online = {config.groups[replica.group].owned for replica in replicas if replica.state is ResourceState.ONLINE}
-    return f"the replica on {config.node_name(node)} is not online" if online and node not in online else None
+    if not online or node in online:
+        return None
+    return ReplicaNotReady(node=config.node_name(node), state="not-online")
 
 
 def replica_groups(config: Config, group: Group) -> list[Group]:

@@ -6,20 +6,20 @@ A node is avoided until a log entry ends its series, so every prediction agrees 
 from __future__ import annotations
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateIsUnstable
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.interruptions import SERIES_GAP_MS, avoided_series, describe_series
-from clussvc.model.service_log.lines import format_time
 from clussvc.state.updates import ClearInterruptions
 
 
 def unstable_nodes(config: Config) -> dict[NodeId, str]:
     """Return the nodes to avoid, each with the reason."""
-    reasons = {}
+    reasons: dict[NodeId, str] = {}
     for node in config.nodes.values():
         series = avoided_series(node.interruptions) if node.interruptions else []
         if series:
-            until = format_time(series[-1].ended_ms + SERIES_GAP_MS)
-            reasons[node.id] = f"{node.name} {describe_series(series)}, and is avoided until {until}"
+            until_ms = series[-1].ended_ms + SERIES_GAP_MS
+            reasons[node.id] = CandidateIsUnstable(node=node.name, series=describe_series(series), until_ms=until_ms)
     return reasons
 
 

@@ -15,6 +15,7 @@ from typing import Final
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.switchover import last_reports, running_reports
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.promotion import ReplicaNotReady
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -92,11 +93,11 @@ def _failure(config: Config, primary: Resource, node: NodeId) -> str:
     report = last_reports(config, primary).get(node)
     if report is None or not report.is_testable or report.passed_test == current_test(config, primary):
         return ""
-    subject = f"the replica on {config.node_name(node)}"
+    name = config.node_name(node)
     if node in running_reports(config, primary):
-        return report.unreachable and f"{subject} accepts no new connection ({report.unreachable})"
+        return report.unreachable and ReplicaNotReady(node=name, state="unreachable", error=report.unreachable)
     # The planner would repeat a failback at once.
-    return f"{subject} is not running" if config.groups[primary.group].moved_by_hand else ""
+    return ReplicaNotReady(node=name, state="not-running") if config.groups[primary.group].moved_by_hand else ""
 
 
 # --- Delayed promotions -----------------------------------------------------------------------------------------------
@@ -109,17 +110,17 @@ def promotion_delay(config: Config, primary: Resource) -> str | None:
         return None
     name = config.node_name(owner)
     if delay_key(name) in primary.warnings:
-        return f"the replica on {name} is still applying what it has received"
+        return ReplicaNotReady(node=name, state="replaying")
     for replica in replicas_of(config, primary):
         if config.groups[replica.group].owned != owner:
             continue
         if not replica.persistent_state:
-            return f"the replica on {name} was stopped"
+            return ReplicaNotReady(node=name, state="stopped")
         if MOUNT_MISSING in replica.warnings:
-            return f"the replica on {name} waits for a mount point"
+            return ReplicaNotReady(node=name, state="no-mount")
     report = running_reports(config, primary).get(owner)
     if report is not None and report.unreachable:
-        return f"the replica on {name} accepts no new connection"
+        return ReplicaNotReady(node=name, state="unreachable")
     return None
 
 

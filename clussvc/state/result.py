@@ -58,9 +58,9 @@ def find_resource(config: Config, resource: ResourceId) -> Resource | Report:
     return config.resources.get(resource) or resource_not_found(resource)
 
 
-def parent_name(config: Config, group: Group) -> str:
-    """Return the name of the parallel group of an instance, or an empty string for any other group."""
-    return config.groups[group.instance_of].name if group.instance_of is not None else ""
+def parent_name(config: Config, obj: Group | Resource) -> str:
+    """Return the name of the group or resource that this is an instance of, or else an empty string."""
+    return declared_name(config, obj) if obj.instance_of is not None else ""
 
 
 def declared_name(config: Config, obj: Group | Resource) -> str:

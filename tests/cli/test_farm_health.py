@@ -129,7 +129,7 @@ def test_a_drained_instance_waits_for_its_node_to_be_resumed(run):
     text = run("cluster explain FARM")[1]
 
     assert "is moving" not in text
-    assert "FARM#2 has no node to run on" in text and "cluster node resume NODE2" in text
+    assert "An instance of FARM has no node to run on" in text and "cluster node resume NODE2" in text
 
 
 @pytest.mark.parametrize("command", ["drainstop", "drain all"])

@@ -38,6 +38,7 @@ from clussvc.model.facts.groups.candidates import (
     NotPossibleOwner,
 )
 from clussvc.model.facts.groups.constraints import ConditionUnmet, NoRoom
+from clussvc.model.facts.groups.promotion import NoReplicaOnNode
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group, failovers_in_period
 from clussvc.model.objects.resources import Resource
@@ -56,6 +57,7 @@ _ABOUT_THE_NODE = (
     CandidateIsDown,
     CandidateIsJoining,
     CandidateIsStopping,
+    NoReplicaOnNode,
     CandidateIsPaused,
     NotPossibleOwner,
     CandidateLacksCopy,

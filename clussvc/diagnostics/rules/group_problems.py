@@ -55,6 +55,7 @@ from clussvc.state.resources.checkpoints import unsaved_warnings
 from clussvc.state.resources.data_risks import recorded_losses
 from clussvc.state.resources.dependency import is_blocked_by
 from clussvc.state.resources.known_types import find_type, is_type_missing
+from clussvc.state.result import declared_name
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
@@ -101,7 +102,8 @@ def availability_problems(snapshot: Snapshot) -> Iterator[Problem]:
 
 def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[Problem]:
     """Yield one problem for each node on which the resource has failed, the latest first."""
-    config, name = snapshot.config, resource.name
+    config = snapshot.config
+    name = declared_name(config, resource)
     problem = of_resource(config, resource)
     if has_ignored_failure(resource):
         yield problem(
@@ -235,14 +237,15 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
         return problem(
             code="owner-inactive",
             health=Health.UNKNOWN,
-            summary=f"{name} is not running on {owner}",
+            summary=f"{declared_name(config, group)} is not running on {owner}",
             cause=f"{owner} is not a member at present, and has suspended or stopped its groups{links and '; '}{links}",
             next_step=f"{repair} {name} runs again when {owner} rejoins or is declared down.".lstrip(),
         )
     if (fence_wait := fence_wait_problem(config, group)) is not None:
         return fence_wait
     if group.owned is None and (blocked := _why_no_owner(snapshot, group, resources)) is not None:
-        summary, (cause, step) = f"{name} has no node to run on", blocked
+        subject = f"An instance of {declared_name(config, group)}" if group.instance_of else name
+        summary, (cause, step) = f"{subject} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     if (stalled := stalled_comparison(config, group)) is not None:
         summary, (cause, step) = f"{name} does not know its newest data", stalled
@@ -272,7 +275,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     cause = ", ".join(
         f"{each.name} {f'is {each.detail}' if _is_waiting(each) else each.state.phrase}" for each in busy[:3]
     )
-    summary = f"{name} is starting on {owner}"
+    summary = f"{declared_name(config, group)} is starting on {owner}"
     return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)
 
 
@@ -314,7 +317,7 @@ def _awaiting_owner(snapshot: Snapshot, group: Group) -> Problem:
     return of_group(config, group)(
         code="no-owner",
         health=Health.UNKNOWN,
-        summary=f"{group.name} waits for {owner.name}",
+        summary=f"{declared_name(config, group)} waits for {owner.name}",
         cause=f"unless that node returns, it fails over in about {-(-left_ms // 1_000)} s (FailoverDelay)",
         since_ms=owner.down_ms,
         next_step=advice("To start it on another node now:", "group move", group=_leader(config, group).name),
@@ -359,7 +362,7 @@ def suspension_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 code="group-suspended",
                 health=Health.UNKNOWN,
                 node=config.node_name(view.node),
-                summary=f"{group.name} is not running on {config.node_name(view.node)}",
+                summary=f"{declared_name(config, group)} is not running on {config.node_name(view.node)}",
                 cause=describe_suspension(suspension),
                 since_ms=snapshot.now_ms - suspension.duration_ms,
                 next_step="It resumes when this node rejoins, unless it has run elsewhere by then.",
@@ -379,7 +382,7 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
         shown = (*host_warnings_of(resource), *recorded_losses(resource).values())  # See also farm_problems.
         for text in (each for each in resource.active_warnings if each not in shown):
             step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
-            summary = f"{name} has a warning on {owner}"
+            summary = f"{declared_name(config, resource)} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
             concerns_data = code in (DURABILITY, *TAKEOVER_CODES, *DATA_CODES)
@@ -546,7 +549,7 @@ def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequ
         health=Health.DEGRADED if _is_standby(snapshot, node, resource) else Health.OK,
         level=Level.FAIL,
         area="groups",
-        summary=f"{resource.name} cannot run on {node.name}",
+        summary=f"{name} cannot run on {node.name}",
         cause=all_of(reasons).rstrip("."),
         next_step=step,
     )

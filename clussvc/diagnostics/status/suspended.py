@@ -11,6 +11,7 @@ from typing import Final
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.view import LiveView, SuspensionView
+from clussvc.state.result import declared_name
 
 SUSPENDED: Final = "Suspended"
 SUSPENDED_NUMBER: Final = -1
@@ -29,7 +30,8 @@ def suspension_sentence(config: Config, group: Group, view: LiveView) -> str:
     """Return a sentence about the group's suspension on the answering node, or an empty string."""
     if (suspension := suspension_of(config, group, view)) is None:
         return ""
-    return f"{group.name} is not running on {config.node_name(view.node)}: {describe_suspension(suspension)}."
+    name = declared_name(config, group)
+    return f"{name} is not running on {config.node_name(view.node)}: {describe_suspension(suspension)}."
 
 
 def describe_suspension(suspension: SuspensionView) -> str:

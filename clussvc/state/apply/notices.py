@@ -6,11 +6,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import KeptRunning, StartedAlone
+from clussvc.model.facts.groups.reasons import NeedsNoQuorum
 from clussvc.model.facts.resources import events
 from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
 from clussvc.model.objects.resources import ReloadFailure, Resource
-from clussvc.model.outages.network import with_delay
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import (
@@ -31,7 +32,7 @@ from clussvc.state.apply.states import set_ignored_failure
 from clussvc.state.instances import resource_instances
 from clussvc.state.resources.data_risks import is_move_risk
 from clussvc.state.resources.known_types import find_type
-from clussvc.state.result import Accepted, Result, event_records, find_group, find_resource, with_resources
+from clussvc.state.result import Accepted, Result, event_records, find_group, find_resource, parent_name, with_resources
 from clussvc.state.updates import (
     ReportAutonomousRun,
     ReportReloadFailure,
@@ -160,9 +161,8 @@ def report_autonomous_run(config: Config, update: ReportAutonomousRun) -> Result
     if isinstance(group, Report):
         return group
     node = config.node_name(update.node)
-    name = "group.kept_running" if update.throughout else "group.started_alone"
-    verb = "kept running" if update.throughout else "was started"
-    message = f"Group {group.name} {verb} on {node} while that node was not a member."
-    because = with_delay("it needs no quorum", 0 if update.throughout else update.online_ms)
-    records = event_records(name, message, kind="group", subject=group.name, because=because, node=node)
+    event = KeptRunning if update.throughout else StartedAlone
+    message = event(group=group.name, instance_of=parent_name(config, group), node=node)
+    because = NeedsNoQuorum(online_ms=0 if update.throughout else update.online_ms)
+    records = event_records(event.code, message, kind="group", subject=group.name, because=because, node=node)
     return Accepted(config=config, records=records)

@@ -22,6 +22,7 @@ from clussvc.state.result import (
     Result,
     event_records,
     find_node,
+    parent_name,
     with_resources,
     with_state,
     without_ignored_failure,
@@ -60,7 +61,7 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
         updated = with_state(known, line.state, line.detail, at_ms)
         changed[updated.id] = updated
         if known.state is not updated.state:
-            records += _resource_records(updated, node.name)
+            records += _resource_records(config, updated, node.name)
     if not changed:
         return Accepted(config=config, records=tuple(records))
     reported = with_resources(config, (_with_recovery(config, each) for each in changed.values()))
@@ -97,7 +98,7 @@ def set_ignored_failure(config: Config, resource: Resource, update: SetResourceW
         records = _failure_record(config, failure, node)
     else:
         changed = without_ignored_failure(resource)
-        records = _resource_records(changed, node)
+        records = _resource_records(config, changed, node)
     after = with_resources(config, [changed])
     records += tuple(_group_records(config, after, [group.id], node))
     return Accepted(config=after, records=records)
@@ -143,7 +144,14 @@ def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tupl
     detail, late_ms = failure.detail or "its monitor gave no reason", failure.ago_ms
     return event_records(
         "resource.failed",
-        events.ResourceFailed.of(detail, resource=resource.name, node=node, failures=failure.count, late_ms=late_ms),
+        events.ResourceFailed.of(
+            detail,
+            resource=resource.name,
+            node=node,
+            failures=failure.count,
+            late_ms=late_ms,
+            instance_of=parent_name(config, resource),
+        ),
         kind="resource",
         subject=resource.name,
         because=events.FailureHandled(failure=detail, decision=failure.because, late_ms=late_ms),
@@ -153,14 +161,14 @@ def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tupl
     )
 
 
-def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
+def _resource_records(config: Config, resource: Resource, node: str) -> tuple[Record, ...]:
     """Return the event for a resource that is now online or offline. Pending states have none, and failures have their
     own.
     """
     if resource.state not in (ResourceState.ONLINE, ResourceState.OFFLINE):
         return ()
     event = events.ResourceOnline if resource.state is ResourceState.ONLINE else events.ResourceOffline
-    message = event(resource=resource.name, node=node)
+    message = event(resource=resource.name, node=node, instance_of=parent_name(config, resource))
     because = resource.detail or events.ReportedByOwner(node=node)
     return event_records(event.code, message, kind="resource", subject=resource.name, because=because, node=node)
 
@@ -172,7 +180,7 @@ def _group_records(before: Config, after: Config, groups: list[GroupId], node: s
         state = group_state(new[group_id])
         if state is not group_state(old[group_id]) and state in _GROUP_EVENTS:
             latecomers = _latecomers(old[group_id], at_ms) if state is GroupState.ONLINE else ()
-            yield from _group_record(after.groups[group_id], state, new[group_id], node, latecomers)
+            yield from _group_record(after, after.groups[group_id], state, new[group_id], node, latecomers)
 
 
 def _latecomers(before: list[Resource], at_ms: int) -> tuple[str, ...]:
@@ -192,13 +200,16 @@ def _as_observed(resource: Resource) -> Resource:
 
 
 def _group_record(
-    group: Group, state: GroupState, resources: list[Resource], node: str, latecomers: tuple[str, ...]
+    config: Config, group: Group, state: GroupState, resources: list[Resource], node: str, latecomers: tuple[str, ...]
 ) -> tuple[Record, ...]:
     event_id, severity = _GROUP_EVENTS[state]
-    message: events.GroupStateEvent = events.GroupOnline(group=group.name, node=node, latecomers=latecomers)
+    parent = parent_name(config, group)
+    message: events.GroupStateEvent = events.GroupOnline(
+        group=group.name, node=node, instance_of=parent, latecomers=latecomers
+    )
     if state is not GroupState.ONLINE:
         event = events.GroupFailed if state is GroupState.FAILED else events.GroupOffline
-        message = event(group=group.name, node=node)
+        message = event(group=group.name, node=node, instance_of=parent)
     running = (resource for resource in resources if resource.state is ResourceState.ONLINE)
     is_unwanted = state is GroupState.ONLINE and not all(resource.persistent_state for resource in running)
     because: str = events.AllResources(state=state.value.lower(), is_unwanted=is_unwanted)

@@ -8,6 +8,7 @@ from typing import Final
 from clussvc.model.facts.fact import Fact, Text
 from clussvc.model.facts.groups.reasons import explained
 from clussvc.model.facts.groups.waits import whole_seconds
+from clussvc.model.service_log.lines import format_time
 from clussvc.model.suggestions import command
 
 RULED_OUT_MAX: Final = 6
@@ -393,3 +394,14 @@ class NoNodeWithoutInstance(Fact, code="no-node-without-instance"):
 
     def wording(self) -> str:
         return "every node already has an instance"
+
+
+class CandidateIsUnstable(Fact, code="candidate-is-unstable"):
+    """The node ranks last, because it keeps pausing or losing its lease."""
+
+    node: str
+    series: Text
+    until_ms: int
+
+    def wording(self) -> str:
+        return f"{self.node} {self.series}, and is avoided until {format_time(self.until_ms)}"

@@ -225,3 +225,21 @@ class ResourceRestartRequested(Fact, code="resource.restarting.requested"):
 
     def wording(self) -> str:
         return f"Resource {self.resource} is restarting on {self.node}."
+
+
+class KeptRunning(GroupEvent, code="group.kept_running"):
+    """An instance with QuorumRequired=0 kept running without quorum."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.subject()} kept running on {self.node} without quorum."
+
+
+class StartedAlone(GroupEvent, code="group.started_alone"):
+    """An instance with QuorumRequired=0 started without quorum."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.subject()} started on {self.node} without quorum."

@@ -407,3 +407,13 @@ class PreferredNodeAvailable(Fact, code="preferred-node-available"):
         return (
             f"a node that it prefers to {self.owner} has become available; {self.node} is the best one that can take it"
         )
+
+
+class NeedsNoQuorum(Fact, code="needs-no-quorum"):
+    """The instance may run while its node is not a member."""
+
+    online_ms: int = 0
+    """How long it had been online when that was recorded."""
+
+    def wording(self) -> str:
+        return f"it needs no quorum (since {self.online_ms} ms)" if self.online_ms else "it needs no quorum"

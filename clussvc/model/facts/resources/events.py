@@ -17,6 +17,8 @@ class ResourceEvent(Fact):
 
     resource: str
     node: str
+    instance_of: str = ""
+    """The resource of a parallel group that this one is an instance of. The events of states show that name."""
 
 
 class ResourceFailed(ResourceEvent, code="resource.failed"):
@@ -32,12 +34,15 @@ class ResourceFailed(ResourceEvent, code="resource.failed"):
     """How long before the report the first of the failures was noticed."""
 
     @classmethod
-    def of(cls, failure: str, *, resource: str, node: str, failures: int = 1, late_ms: int = 0) -> ResourceFailed:
+    def of(
+        cls, failure: str, *, resource: str, node: str, failures: int = 1, late_ms: int = 0, instance_of: str = ""
+    ) -> ResourceFailed:
         """Return the event's message for a failure."""
         parts = failure_in(failure)
         return cls(
             resource=resource,
             node=node,
+            instance_of=instance_of,
             failure=failure,
             operation=parts.operation.value,
             kind=parts.kind.value,
@@ -51,7 +56,7 @@ class ResourceFailed(ResourceEvent, code="resource.failed"):
         loop = " in a crash loop" if CrashLoop.occurs_in(self.failure) else ""
         latest = ", most recently" if self.failures > 1 else ""
         cause = cause_of(self.failure).rstrip(".")
-        return f"Resource {self.resource} failed{often} on {self.node}{loop}{latest}: {cause}."
+        return f"Resource {self.instance_of or self.resource} failed{often} on {self.node}{loop}{latest}: {cause}."
 
 
 class FailureHandled(Fact, code="failure-handled"):
@@ -70,14 +75,14 @@ class ResourceOnline(ResourceEvent, code="resource.online"):
     """A resource has come online."""
 
     def wording(self) -> str:
-        return f"Resource {self.resource} is online on {self.node}."
+        return f"Resource {self.instance_of or self.resource} is online on {self.node}."
 
 
 class ResourceOffline(ResourceEvent, code="resource.offline"):
     """A resource has gone offline."""
 
     def wording(self) -> str:
-        return f"Resource {self.resource} is offline on {self.node}."
+        return f"Resource {self.instance_of or self.resource} is offline on {self.node}."
 
 
 class ReportedByOwner(Fact, code="reported-by-owner"):
@@ -138,6 +143,7 @@ class GroupStateEvent(Fact):
 
     group: str
     node: str
+    instance_of: str = ""
 
 
 class GroupOnline(GroupStateEvent, code="group.online"):
@@ -147,7 +153,7 @@ class GroupOnline(GroupStateEvent, code="group.online"):
     """The resources that have completed the group, if the others had long been online."""
 
     def wording(self) -> str:
-        online = f"Group {self.group} is online on {self.node}"
+        online = f"Group {self.instance_of or self.group} is online on {self.node}"
         if self.latecomers:
             return f"{online}, now including {', '.join(self.latecomers)}; its other resources were already online."
         return f"{online}."
@@ -157,14 +163,14 @@ class GroupFailed(GroupStateEvent, code="group.failed"):
     """A resource of a group has failed."""
 
     def wording(self) -> str:
-        return f"Group {self.group} has failed on {self.node}."
+        return f"Group {self.instance_of or self.group} has failed on {self.node}."
 
 
 class GroupOffline(GroupStateEvent, code="group.offline"):
     """All resources of a group are offline."""
 
     def wording(self) -> str:
-        return f"Group {self.group} is offline on {self.node}."
+        return f"Group {self.instance_of or self.group} is offline on {self.node}."
 
 
 class ResourcesFailed(Fact, code="resources-failed"):

@@ -29,7 +29,7 @@ def test_replicas_are_shown_as_candidates_without_a_sync_state():
     expected = "NODE1 primary, NODE2 replica (candidate), NODE3 replica (not a candidate)"
     assert expected == replication_of(row(config, "COPIES"))
     summaries = {each["summary"] for each in report(config)["problems"]}
-    assert {"MAIN has only 1 of 2 replicas to promote", "DB#3 on NODE3 is not a candidate for promotion"} <= summaries
+    assert {"MAIN has only 1 of 2 replicas to promote", "DB on NODE3 is not a candidate for promotion"} <= summaries
     families = replication_families(Assessment(config, MEMBER, 0), known=True)
     values = {each.name: [one.value for one in each.samples] for each in families}
     assert ([], [1, 1, 0]) == (values["clussvc_replica_in_sync"], values["clussvc_replica_candidate"])

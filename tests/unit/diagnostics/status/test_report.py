@@ -259,7 +259,7 @@ def test_an_instance_that_restarts_by_itself_is_not_online_and_needs_no_command(
     )
     assessment = Assessment(config, MEMBER, NOW_MS)
 
-    assert assessment.headline.startswith("WEB is only partly online, and SITE#1 failed on NODE1")
+    assert assessment.headline.startswith("WEB is only partly online, and SITE failed on NODE1")
     expected = "It is being restarted. To find the cause: cluster resource logs SITE --node NODE1"
     assert expected == assessment.problems[0].next_step
 

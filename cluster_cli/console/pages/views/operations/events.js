@@ -39,13 +39,19 @@ async function withUnits(events) {
   for (const kind of new Set(changes.map((each) => each.kind))) {
     if (!fieldsByKind.has(kind)) fieldsByKind.set(kind, await post({ fields: [kind] }));
   }
-  const reworded = (message, { kind, name, old, new: now }) => {
+  const reworded = (event) => (message, { kind, name, old, new: now }) => {
     const spec = typeof old === "number" && fieldsByKind.get(kind).find((each) => each.name === name);
-    if (!spec) return message;
-    const readable = `${name} from ${displayed(spec, old)} to ${displayed(spec, now)}`;
-    return message.replace(`${name} from ${old} to ${now}`, readable);
+    const value = spec && valuesOf(event).find(({ fields }) => fields.name === name && fields.old === old);
+    if (!value) return message;
+    return message.replace(value.text, `${name} from ${displayed(spec, old)} to ${displayed(spec, now)}`);
   };
-  return events.map((each) => ({ ...each, message: each.changes.reduce(reworded, each.message) }));
+  return events.map((each) => ({ ...each, message: each.changes.reduce(reworded(each), each.message) }));
+}
+
+// Returns the facts of the values that the message of an event quotes.
+function valuesOf({ facts }) {
+  const event = facts?.message?.code === "signed" ? facts.message.fields.event : facts?.message;
+  return event?.fields?.values ?? [];
 }
 
 // Returns the last event before the change that this event belongs to. If it is unknown, the preview says so.
