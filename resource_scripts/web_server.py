@@ -32,17 +32,15 @@ IP_FREEBIND = 15
 INDEX_PAGES = ("index.html", "index.htm")
 
 
-def ready(values: Any) -> str:
+def ready(values: Any) -> "OSError | None":
     """Check that the port is free on this node. The address itself may arrive only with the group."""
     address, port = str(values.get("Address", "")), int(values.get("Port", 80))
     try:
         _bind(address, port, any_address=True)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            from clussvc.model.facts.resources.readiness import InUse
-
-            return InUse(problem=_port_taken(address, port))
-    return ""
+            return OSError(errno.EADDRINUSE, _port_taken(address, port))
+    return None
 
 
 def open(resource: Any) -> None:

@@ -12,10 +12,10 @@ from functools import cached_property
 
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.monitor_messages import ProviderSpec
+from clussvc.model.monitor_messages import PreparationSpec
 from clussvc.model.objects.resources import Resource
 from clussvc.model.user_input import program_hooks
-from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, IMAGE, PREPARATION_KIND, PREPARE_COMMAND, Values
+from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, IMAGE, PREPARE_COMMAND, Values
 from clussvc.state.instances import possible_nodes
 from clussvc.state.resources.known_types import find_type
 
@@ -77,8 +77,8 @@ class PreparationIndex:
         self._resources: Mapping[ResourceId, Resource] | None = None
         self._preparations: list[Preparation] = []
 
-    def entries(self, config: Config, resource: Resource, node: NodeId) -> tuple[ProviderSpec, ...]:
-        """Return the preparations that a start waits for, as providers, because monitor messages are frozen."""
+    def needed_by(self, config: Config, resource: Resource, node: NodeId) -> tuple[PreparationSpec, ...]:
+        """Return the preparations that a start waits for."""
         if not is_program(config, resource):
             return ()
         if config.resources is not self._resources:
@@ -88,14 +88,12 @@ class PreparationIndex:
         for preparation in self._preparations:
             if _needs(config, resource, preparation, node):
                 needed.setdefault(preparation.resource.instance_of or preparation.resource.id, preparation)
-        return tuple(_entry(preparation, config.resources[base].name) for base, preparation in needed.items())
+        return tuple(_spec(preparation, config.resources[base].name) for base, preparation in needed.items())
 
 
-def _entry(preparation: Preparation, resource_name: str) -> ProviderSpec:
-    private = {"Of": resource_name}
-    if IMAGE in preparation.values:
-        private[IMAGE] = str(preparation.values[IMAGE])
-    return ProviderSpec(name=preparation.key, type=PREPARATION_KIND, private=private)
+def _spec(preparation: Preparation, resource_name: str) -> PreparationSpec:
+    image = str(preparation.values[IMAGE]) if IMAGE in preparation.values else None
+    return PreparationSpec(key=preparation.key, resource=resource_name, image=image)
 
 
 def _needs(config: Config, resource: Resource, preparation: Preparation, node: NodeId) -> bool:

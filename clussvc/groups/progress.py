@@ -36,12 +36,16 @@ from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config
 from clussvc.model.facts.resources.details import CrashLoop, RestartDue, StopFailed, Waiting
 from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.reports import FailureReport, report_of
+from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import GroupState, ResourceState
+from clussvc.model.suggestions import command
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.user_input.programs import (
     LIVENESS_CHECK,
     READINESS_CHECK,
@@ -125,9 +129,10 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         stage = _online_stage(config, status)
     if stage is Stage.DONE:
         return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
-    failed = [_with_cause(resource, view) for resource in _failed_resources(config, status)]
-    if failed:
-        reason = f"Group '{group.name}' on {status.node} has failed resources: {', '.join(failed)}."
+    reason: str
+    if failed := _failed_resources(config, status):
+        others = f", and {joined([other.name for other in failed[1:]])} failed too" if failed[1:] else ""
+        reason = _report(config, failed[0], detail_of(failed[0], view), f"Group '{group.name}' is not online{others}.")
     elif status.moving:
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
         reason = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
@@ -147,7 +152,7 @@ def _of_settling(config: Config, group: Group) -> Progress:
     for program in programs:
         if program.failures and (isinstance(program.detail, CrashLoop) or program.state is ResourceState.FAILED):
             last = program.failures[-1]
-            why = f"Resource '{program.name}' has failed on {config.node_name(last.node)} ({cause_of(last.detail)})."
+            why = _report(config, program, last.detail, f"{program.name} does not keep running.", last.node)
             return Progress(stage=Stage.FAILED, why=why)
     if new := [program.name for program in programs if program.unproven and not program.restart_pending]:
         return Progress(stage=Stage.PENDING, why=f"{new[0]} is new.", waits_for=f"{', '.join(new)} to keep running")
@@ -223,9 +228,13 @@ def _failed_resources(config: Config, status: GroupSummary) -> list[Resource]:
     return [*status.failed, *(resource for resource in status.pending if _waits_for_retry(config, resource))]
 
 
-def _with_cause(resource: Resource, view: LiveView) -> str:
-    detail = detail_of(resource, view)
-    return f"{resource.name} ({cause_of(detail)})" if detail else resource.name
+def _report(config: Config, resource: Resource, detail: str, result: str, node: NodeId | None = None) -> FailureReport:
+    """Describe a failure on ``node``, which is by default the resource's owner."""
+    group = config.groups[resource.group]
+    step = f"For the remedy, run: {command('explain', config.groups[group.instance_of or group.id].name)}"
+    name = config.resources[resource.instance_of or resource.id].name
+    node_name = config.node_name(group.owner if node is None else node)
+    return report_of(detail, resource=name, node=node_name, result=result, next_step=step)
 
 
 def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progress | None:
@@ -233,16 +242,17 @@ def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progres
     for member in resource_instances(config, resource) or (resource,):
         status = group_summary(config, config.groups[member.group])
         if _waits_for_retry(config, member):
-            why = f"Resource '{member.name}' on {status.node} has failed ({cause_of(detail_of(member, view))})."
+            why = _report(config, member, detail_of(member, view), f"{member.name} is not online.")
             return Progress(stage=Stage.FAILED, why=why)
         if member.state is not ResourceState.OFFLINE or _online_stage(config, status) is not Stage.FAILED:
             continue
         providers = providers_closure(graph_of(members_with_implied(config, member.group)), (member.id,))
         # A start clears the failure records at once, while the state stays Failed until the owner reports.
         recent = (other for other in _failed_resources(config, status) if other.failures)
-        failed = [_with_cause(other, view) for other in recent if other.id in providers]
+        failed = [other for other in recent if other.id in providers]
         if failed:
-            why = f"Resource '{member.name}' on {status.node} depends on failed resources: {', '.join(failed)}."
+            result = f"{member.name} cannot start, because it depends on {joined([other.name for other in failed])}."
+            why = _report(config, failed[0], detail_of(failed[0], view), result)
             return Progress(stage=Stage.FAILED, why=why)
     return None
 
@@ -283,6 +293,8 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         return Progress(stage=Stage.DONE, why=reason)
     if held := _held_by_constraint(config, config.groups[resource.group], starting=wanted is ResourceState.ONLINE):
         return held
+    if resource.state is ResourceState.FAILED and status.detail and not status.moving:
+        return Progress(stage=Stage.FAILED, why=_report(config, resource, status.detail, ""))
     if (state == ResourceState.FAILED.value or is_idle(resource)) and not status.moving:
         return Progress(stage=Stage.FAILED, why=reason)
     if wanted is ResourceState.ONLINE and (failure := _failed_start(config, view, resource)):

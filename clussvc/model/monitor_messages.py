@@ -12,7 +12,7 @@ passes, the monitor terminates all resources by itself and reports this once a s
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
 
@@ -20,6 +20,7 @@ from clussvc.model.facts.fact import Text
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.resources.replicas import MirrorView, Primary, ReplicaStatus, WalHistory, WalPosition
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.tags import tagged
@@ -50,6 +51,17 @@ class ProviderSpec:
     """The name of a type that this provider can substitute for, such as IP Address for an IPv6 Address; empty
     if none.
     """
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PreparationSpec:
+    """A preparation that a node must have run before it starts a program."""
+
+    key: str
+    resource: str
+    """The name of the resource whose preparation it is."""
+    image: str | None = None
+    """The container image that it pulls."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -104,7 +116,7 @@ class ResourceSpec:
     base_name: str = ""
     """The resource name without the instance number. If empty, it equals ``name``."""
     providers: tuple[ProviderSpec, ...] = ()
-    """The direct and indirect dependencies, nearest first, and then the entries without a type; see below."""
+    """The direct and indirect dependencies, nearest first."""
     maintenance: bool = False
     """Maintenance mode: while the resource is online, failures are logged but not reported."""
     checkpoints: tuple[CheckpointSpec, ...] = ()
@@ -131,29 +143,14 @@ class ResourceSpec:
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
     level: int = 0
     """The functional level of the cluster."""
-
-    @property
-    def secret_names(self) -> tuple[str, ...]:
-        """The case-folded names of the private properties that are marked or declared secret."""
-        return tuple(name for entry in self.providers if not entry.type for name in entry.private)
-
-    @property
-    def required_mounts(self) -> tuple[str, ...]:
-        """The mount points that the resource needs."""
-        return tuple(entry.name for entry in self.providers if entry.name and not entry.type)
-
-
-def mount_entries(points: Collection[str]) -> tuple[ProviderSpec, ...]:
-    """Return the entries that carry ``required_mounts``, in the manner of :func:`secret_names_entry`."""
-    return tuple(ProviderSpec(name=point, type="", private={}) for point in sorted(points))
-
-
-def secret_names_entry(names: Collection[str]) -> tuple[ProviderSpec, ...]:
-    """Return the entry of ``ResourceSpec.providers`` that carries ``secret_names``, if there are any.
-
-    A field of its own would change the frozen restart protocol 1. Providers are looked up by type, and this has none.
-    """
-    return (ProviderSpec(name="", type="", private=dict.fromkeys(sorted(names), "")),) if names else ()
+    secret_names: tuple[str, ...] = ()
+    """The case-folded names of the private properties that are marked or declared secret."""
+    required_mounts: tuple[str, ...] = ()
+    """The mount points that the resource needs."""
+    preparations: tuple[PreparationSpec, ...] = ()
+    """The preparations that a start waits for."""
+    server_identity: ServerIdentity | None = None
+    """For a replica: the subject of its certificate."""
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.win32 import Win32
 
@@ -74,7 +75,7 @@ class Failure:
 
     code: str
     status: int
-    message: str
+    message: Text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, unique
 from typing import Any
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.suggestions import Action, Advice
 
 
@@ -80,6 +81,11 @@ class Problem:
     """The severity. It is always FAIL if the health is FAILED."""
     area: str = "health"
     """The section of a validation report."""
+    error: Text = ""
+    """For the failure of a resource: ``cause`` without the program's output."""
+    output: str = ""
+    result: Text = ""
+    """What has come of that failure, as a sentence."""
     facts: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """In JSON, the codes and the fields of ``cause`` and ``summary``, if they are facts."""
 
@@ -103,7 +109,7 @@ class Problem:
     @property
     def with_next_step(self) -> str:
         """The sentence, followed by the next step."""
-        return f"{self.sentence} {self.next_step}".rstrip()
+        return " ".join(filter(None, (self.sentence, self.result, self.next_step)))
 
     def degraded(self) -> Problem:
         """Return the same problem for a group that serves in spite of it."""

@@ -236,7 +236,9 @@ def _show(found: screen.Screen | Report, formatter: Callable[[object], str] | No
     if formatter:
         print(formatter(outcome_data(found)), flush=True)
     elif isinstance(found, Report):
-        streams.print_error(render.failure(found.status, messages.render(found, messages.Syntax.CLUSTER_EXE)))
+        is_labelled = render.labelled_lines(found.message)
+        message = found.message if is_labelled else messages.render(found, messages.Syntax.CLUSTER_EXE)
+        streams.print_error(render.failure(found.status, message))
     elif found.text or found.failure:  # A successful change may print nothing.
         failure = found.failure and render.failure(found.status, found.failure)
         print(screen.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)

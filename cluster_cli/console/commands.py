@@ -22,6 +22,7 @@ from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import OperationRuns, PageSession
 from cluster_cli.console.transfers import Transfers
+from cluster_cli.output.render import labelled_lines
 
 NOTES_MAX: Final = 20
 _NOTHING: Final = Screen(text="", data=None)
@@ -69,7 +70,7 @@ def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Ca
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
         "risks": [risk.to_plain() for risk in _risks(session, screen)],
         "status": screen.status,
-        "problem": printable(screen.failure) or text if failed else "",
+        "problem": printable("\n".join(labelled_lines(screen.failure)) or screen.failure) or text if failed else "",
     }
 
 

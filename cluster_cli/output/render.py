@@ -137,4 +137,14 @@ def as_json(data: object) -> str:
 
 def failure(status: int, message: str) -> str:
     """Format a failure in the two lines that cluster.exe uses."""
-    return f"System error {status} has occurred (0x{status:08x}).\n{message}"
+    return "\n".join([f"System error {status} has occurred (0x{status:08x}).", *(labelled_lines(message) or [message])])
+
+
+def labelled_lines(message: str) -> list[str]:
+    """Return the lines of a message that reports the failure of a resource; none for any other."""
+    if type(message) is str:
+        return []
+    from clussvc.model.facts.resources.reports import FailureReport
+
+    report = FailureReport.within(message)
+    return report.lines() if report is not None and str(report) == str(message) else []

@@ -8,7 +8,7 @@ from typing import Final
 from clussvc.model.reports import Report
 from clussvc.plugin.commands.output import screen
 from cluster_cli.exit_codes import ExitCode as ExitCode
-from cluster_cli.output import terminal
+from cluster_cli.output import render, terminal
 
 _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,
@@ -44,7 +44,10 @@ def one_line(message: str) -> str:
 
 
 def print_failure(message: str) -> None:
-    """Print an error to standard error, as one line."""
+    """Print an error to standard error, as one line, or as the labelled lines of a resource's failure."""
     if sys.stdout is not None:
         sys.stdout.flush()
-    print(terminal.painter(sys.stderr)("Error:", "failed"), one_line(message), file=sys.stderr, flush=True)
+    for number, line in enumerate(render.labelled_lines(message) or [f"Error: {message}"]):
+        label, _, text = line.partition(" ")
+        shown = label if number else terminal.painter(sys.stderr)(label, "failed")
+        print(shown, one_line(text), file=sys.stderr, flush=True)

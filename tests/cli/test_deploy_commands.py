@@ -73,7 +73,10 @@ def test_deploy_fail_and_roll_back(cluster, tmp_path):
     assert "Revision 2 of group 'WEB' is deployed." in cluster("deploy", "App", "CommandLine=/v2").stdout
     failed = cluster("deploy", "App", "CommandLine=/bad")
     assert failed.exit_code == 1
-    assert "exit status 1. For the full output, run 'cluster logs WEB'. Group 'WEB' is back on its" in failed.stderr
+    error, result, step = failed.stderr.splitlines()
+    assert error.startswith("Error: ") and error.endswith("exit status 1.")
+    assert result == "Result: Group 'WEB' is back on its previous revision."
+    assert step == "Next: For the full output, run: cluster logs WEB"
     assert json.loads(cluster("rollback", "WEB", "-o", "json").stdout)["revisions"] == {"WEB": 4}
 
     lines = cluster("deploy", "WEB", "/history").stdout.splitlines()

@@ -65,7 +65,8 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
         assert "changed Description of APP" in others[0]
 
     undo = first.partition("Undo: cluster config undo ")[2]
-    opening, step, *_ = cluster("explain WEB").splitlines()
+    _, opening, *lines = cluster("explain WEB").splitlines()
+    step = next(line for line in lines if line.startswith("  Next: ")).removeprefix("  Next: ")
     assert re.search("not started successfully since .* changed CommandLine from '/bin/true' to '/bin/false'", opening)
     assert step.endswith(f"undo that change: cluster config undo {undo}")
     assert step.strip() in cluster("/health", status=13)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from clussvc import api
 from clussvc.api.engine.stall import last_progress_ms
 from clussvc.api.support.roles import Role
+from clussvc.api.support.row_facts import with_row_facts
 from clussvc.model.operations import CANCELLED, Operation
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ def operation_row(operation: Operation) -> OperationRow:
     """Describe an operation, without its state, its steps' parameters or its secret arguments."""
     progress, error = operation.progress, operation.progress.error
     has_failed_step = error is not None and error.code != CANCELLED and progress.position < len(operation.steps)
-    return {
+    row: OperationRow = {
         "number": operation.number,
         "kind": operation.kind,
         "description": operation.description,
@@ -58,3 +59,4 @@ def operation_row(operation: Operation) -> OperationRow:
         "left_behind": progress.left_behind,
         "last_progress_ms": 0 if operation.ended else last_progress_ms(operation) or 0,
     }
+    return with_row_facts(row)

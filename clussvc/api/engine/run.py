@@ -11,6 +11,9 @@ from clussvc import api
 from clussvc.api.engine.arguments import require_size
 from clussvc.api.engine.cluster import Cancelled, Cluster, Connection, Outcome, WaitState
 from clussvc.api.requests import Change, Plain, Query, R
+from clussvc.model.facts.fact import masked_fact
+from clussvc.model.facts.resources.reports import with_result
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.operations import Operation, Progress
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.suggestions import command
@@ -154,7 +157,7 @@ class Run(Cluster):
         """Add the state that a rollback has reached to the operation's error, once."""
         error = self.current().progress.error
         if error is not None and "rollback_explained" not in self.state:
-            error = replace(error, message=f"{error.message} {self.clean(sentence)}")
+            error = replace(error, message=with_result(error.message, self.clean(sentence)))
             self._driver.commit(replace(self._with_state({"rollback_explained": True}), error=error))
 
     def leave_behind(self, sentence: str) -> None:
@@ -172,7 +175,8 @@ class Run(Cluster):
     def clean(self, text: str) -> str:
         """Return a text as the record may hold it: without secrets, encodable and bounded."""
         redacted: str = self._driver.redact(self._redactor.redact(text))
-        return redacted[:SENTENCE_LENGTH_MAX].encode(errors="replace").decode()
+        bounded = fitted(redacted, SENTENCE_LENGTH_MAX, lambda plain, limit: plain[:limit])
+        return masked_fact(bounded, lambda plain: plain.encode(errors="replace").decode(), "...")
 
     def _with_state(self, values: Plain) -> Progress:
         progress = self.current().progress

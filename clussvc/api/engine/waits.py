@@ -8,6 +8,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.engine.cluster import Cluster, Failed, Outcome, WaitState
+from clussvc.api.support.row_facts import with_text_facts
+from clussvc.model.facts.resources.reports import with_result
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 
@@ -26,7 +28,7 @@ def require(outcome: Outcome, remedy: str, code: str) -> None:
     """Raise Failed unless the wait is done: with status 5038 if it has failed, and 997 if it has timed out."""
     if outcome.state is not WaitState.DONE:
         status = STATUS_RESOURCE_FAILED if outcome.state is WaitState.FAILED else STATUS_PENDING
-        raise Failed(status, f"{outcome.reason} {remedy}".strip(), code)
+        raise Failed(status, with_result(outcome.reason, remedy), code)
 
 
 def wait_for(cluster: Cluster, goal: str, names: Sequence[str], limit_s: float | None) -> Outcome:
@@ -40,7 +42,7 @@ def wait_for(cluster: Cluster, goal: str, names: Sequence[str], limit_s: float |
         wait_s = max(0.0, min(ROUND_S, until_s - cluster.now_s()))
         answer = cluster.call(api.cluster.progress(goal, [*names], int(wait_s * 1_000)))
         if answer["final"] or cluster.now_s() >= until_s:
-            return Outcome(WaitState(answer["progress"]), answer["why"])
+            return Outcome(WaitState(answer["progress"]), with_text_facts(answer)["why"])
         cluster.sleep(PAUSE_S)  # A service that is shutting down answers at once.
 
 

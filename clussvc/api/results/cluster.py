@@ -1,6 +1,6 @@
 """The cluster as a whole: status, quorum, progress, simulations and timing."""
 
-from typing import NotRequired, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.api.results.objects import WithFacts
@@ -127,6 +127,7 @@ class ProgressReport(TypedDict):
     open: list[str]
     of: int
     stops: NotRequired[Stops]
+    facts: NotRequired[dict[str, Any]]
 
 
 class Fingerprint(TypedDict):

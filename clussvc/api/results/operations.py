@@ -51,6 +51,7 @@ class OperationRow(TypedDict):
     error: OperationError | None
     left_behind: str
     last_progress_ms: int
+    facts: NotRequired[dict[str, Any]]
 
 
 class OperationPreview(TypedDict):

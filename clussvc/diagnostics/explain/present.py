@@ -31,6 +31,7 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.model.user_input.phrases import failure_lines
 from clussvc.state.instances import resource_instances
 from clussvc.state.paths.implied import (
     implied_reasons,
@@ -45,10 +46,15 @@ _TIMED_MAX = 5
 
 
 def describe_problems(problems: Iterable[Problem]) -> Iterator[str]:
-    """Yield one sentence for each problem, followed by its next step."""
-    for each in problems:
-        yield each.sentence
-        yield f"  {each.next_step}"
+    """Yield one sentence for each problem, followed by its next step. A failure has labelled lines."""
+    for problem in problems:
+        if problem.error:
+            yield f"{problem.summary}."
+            lines = failure_lines(problem.error, problem.output, problem.result, problem.next_step)
+            yield from (f"  {line}" for line in lines)
+        else:
+            yield problem.sentence
+            yield f"  {problem.next_step}"
 
 
 def describe_cluster(found: Assessment, results: Sequence[Problem]) -> Iterator[tuple[str, list[str]]]:

@@ -26,8 +26,9 @@ from clussvc.groups.resources import check_policy
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config
 from clussvc.model.facts.resources.details import CrashLoop, Waiting
-from clussvc.model.facts.resources.failures import FailedOperation, cause_of, failure_in
+from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.facts.resources.readiness import SubnetMissing, all_of
+from clussvc.model.facts.resources.reports import VERBS
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
@@ -41,6 +42,7 @@ from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
+from clussvc.model.user_input.phrases import as_sentence
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
 from clussvc.quorum.recovery.fencing import patience_ms
@@ -57,7 +59,6 @@ from clussvc.state.resources.dependency import is_blocked_by
 from clussvc.state.resources.known_types import find_type, is_type_missing
 from clussvc.state.result import declared_name
 
-_VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
 _WARNING_CODES = (*CONDITION_CODES, *TAKEOVER_CODES, *DATA_CODES, *RISK_CODES, "disk-space", "disk-paths")
@@ -106,16 +107,18 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
     name = declared_name(config, resource)
     problem = of_resource(config, resource)
     if has_ignored_failure(resource):
+        failure = failure_in(resource.warnings[IGNORED_FAILURE])
         yield problem(
             code="failed-in-maintenance",
             health=Health.FAILED,
             operation="monitor",
             summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
-            cause=cause_of(resource.warnings[IGNORED_FAILURE]),
+            cause=failure.cause,
+            error=failure.error,
+            output=failure.output,
+            result=f"{name} is not restarted until maintenance mode ends.",
             count=1,
-            next_step=start_advice(
-                "It is not restarted until maintenance mode ends. To restart it now:", config, group
-            ),
+            next_step=start_advice("To restart it now:", config, group),
         )
         return
     records = _current_failures(snapshot, group, resource)
@@ -132,9 +135,10 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
             step = _step_while_failing(config, group, resource, record.node)
-        cause = failure.cause
+        cause, error = failure.cause, failure.error
         if suspect is not None and record is records[-1] and operation is not FailedOperation.STOP:
-            cause += f". It has not started successfully since {suspect.clause}"
+            since = f"It has not started successfully since {suspect.clause}"
+            cause, error = f"{as_sentence(cause)} {since}", f"{as_sentence(error)} {since}"
             if suspect.event:
                 step = advice(f"Fix the cause on {node}, or undo that change:", "config undo", event=suspect.event)
         yield problem(
@@ -142,12 +146,26 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             health=Health.FAILED if failing else Health.DEGRADED,
             node=node,
             operation=operation.value,
-            summary=f"{name} {_VERBS[operation]}{f' {record.count} times' if record.count > 1 else ''} on {node}",
+            summary=f"{name} {VERBS[operation]}{f' {record.count} times' if record.count > 1 else ''} on {node}",
             cause=cause,
+            error=error,
+            output=failure.output,
+            result=_result(name, group, resource, record) if failing else "",
             since_ms=record.first_ms,
             count=record.count,
             next_step=step,
         )
+
+
+def _result(name: str, group: Group, resource: Resource, record: NodeFailure) -> str:
+    """Return what the owner does about a failure that is not over. One on another node has no result of its own."""
+    if record.node != group.owned or group.halted:
+        return ""
+    if isinstance(resource.detail, CrashLoop):
+        return f"{name} is in a crash loop, and is being restarted."
+    if resource.state is ResourceState.ONLINE_PENDING:
+        return f"{name} is being restarted."
+    return failure_in(resource.detail).result
 
 
 def _step_while_failing(config: Config, group: Group, resource: Resource, failed_on: NodeId) -> str:
@@ -155,7 +173,7 @@ def _step_while_failing(config: Config, group: Group, resource: Resource, failed
     name = config.resources[resource.instance_of].name if resource.instance_of is not None else resource.name
     is_restarting = resource.state is ResourceState.ONLINE_PENDING or isinstance(resource.detail, CrashLoop)
     if is_restarting and not group.halted:
-        return advice("It is being restarted. To find the cause:", "resource logs", {"node": node}, resource=name)
+        return advice("To find the cause:", "resource logs", {"node": node}, resource=name)
     intro = f"Fix the cause on {node}, then run:"
     info = find_type(config, resource.type)
     if info is not None and info.property_named(LIVENESS_CHECK):

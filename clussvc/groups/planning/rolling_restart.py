@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import chain
+from typing import Any
 
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.resources.check_policy import is_check
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Text
 from clussvc.model.facts.replicas.statuses import NotCaughtUp, NotStreaming
 from clussvc.model.facts.resources.details import Waiting
 from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.reports import ResourceError
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -68,13 +71,13 @@ class RestartStep:
     """The farms that have no other serving host, for all ports or for one rule."""
     failed_ms: int
     """When a resource of the instance last failed on that node, or 0. A quick restart hides that from ``online``."""
-    failure: str
+    failure: Text
     """The name of that resource and the cause."""
-    fault: str
+    fault: Text
     """The same for a resource that stays failed, is no longer ready, or has failed in maintenance mode."""
     rejected: dict[str, str]
     """Why resources could not reload their new values, by name."""
-    failed_check: str
+    failed_check: Text
     """The same for a failed health check without dependencies. It may only mean that the server is still starting."""
     doubt: str
     """A failed attempt of a check, or a failing probe on a host that was drained for the instance."""
@@ -102,6 +105,8 @@ class RestartStep:
     restart_pending: tuple[str, ...]
     unproven: bool
     """Whether an operation has started or restarted it, and has ended incomplete without releasing it."""
+    facts: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """In JSON, the codes and the fields of its texts."""
 
 
 def restart_steps(config: Config, group: Group, *, failover: bool = False) -> list[RestartStep]:
@@ -261,10 +266,10 @@ def _fault(instance: Group, resources: Iterable[Resource]) -> str:
         # A restart clears the failures, but the state remains until the owner has acted.
         failure = next((each for each in resource.failures if each.node == instance.owned), None)
         if resource.state is ResourceState.FAILED and failure is not None:
-            return f"{resource.name}: {cause_of(failure.detail)}"
+            return ResourceError(resource=resource.name, error=cause_of(failure.detail))
         for key in (IGNORED_FAILURE, NOT_READY):
             if key in resource.warnings and resource.state is ResourceState.ONLINE and not resource.restarting:
-                return f"{resource.name}: {cause_of(resource.warnings[key])}"
+                return ResourceError(resource=resource.name, error=cause_of(resource.warnings[key]))
     return ""
 
 
@@ -296,7 +301,7 @@ def _joint_restart(config: Config, host: Resource) -> JointRestart:
 
 def _last_failure(instance: Group, resources: Iterable[Resource]) -> tuple[int, str]:
     failures = [
-        (failure.last_ms, f"{resource.name}: {cause_of(failure.detail)}")
+        (failure.last_ms, ResourceError(resource=resource.name, error=cause_of(failure.detail)))
         for resource in resources
         for failure in resource.failures
         if failure.node == instance.owned

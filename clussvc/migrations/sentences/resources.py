@@ -166,7 +166,7 @@ _CAUSES: Final[list[Wording]] = [
     Sentence(causes.CallTimedOut, "{call:word} did not return within its limit of {limit_ms:number} ms (event 1232)"),
     Sentence(causes.NoResponse, "{target:word} did not respond within {limit_ms:number} ms"),
     Sentence(causes.CommandTimedOut, "{program:word} did not finish within {limit_ms:number} ms and was killed"),
-    Sentence(causes.CommandFailed, "{program:word} exited with status {status:number}"),
+    Sentence(causes.CheckCommandFailed, "{program:word} exited with status {status:number}"),
     *(
         Sentence(
             causes.UnexpectedStatus,

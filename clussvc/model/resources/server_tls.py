@@ -2,14 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum, unique
-from typing import Final
-
-from clussvc.model.monitor_messages import ProviderSpec
-
-_ENTRY_TYPE: Final = "Server Identity"
 
 
 @unique
@@ -36,21 +30,3 @@ class ServerIdentity:
     """The names and addresses at which clients and other replicas reach this one. The node's name comes first."""
     peers_have_certificates: bool
     """False while one of the replicas runs in a resource monitor of 0.5.0."""
-
-    def entry(self) -> ProviderSpec:
-        """Return it as an entry of ``ResourceSpec.providers``, because the messages to monitors are frozen."""
-        has_all = int(self.peers_have_certificates)
-        return ProviderSpec(
-            name=self.service, type=_ENTRY_TYPE, private={"Hosts": self.hosts, "PeersHaveCertificates": has_all}
-        )
-
-
-def identity_in(providers: Iterable[ProviderSpec]) -> ServerIdentity | None:
-    """Return the identity that ``ServerIdentity.entry`` has added, if there is one."""
-    for entry in providers:
-        if entry.type == _ENTRY_TYPE:
-            hosts = entry.private["Hosts"]
-            assert isinstance(hosts, tuple)
-            peers_have_certificates = bool(entry.private["PeersHaveCertificates"])
-            return ServerIdentity(service=entry.name, hosts=hosts, peers_have_certificates=peers_have_certificates)
-    return None

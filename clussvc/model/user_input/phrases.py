@@ -27,3 +27,14 @@ def abbreviated(names: Sequence[str], limit: int, total: int = 0) -> str:
     shown = names[:limit]
     omitted = (total or len(names)) - len(shown)
     return ", ".join(shown) + (f" and {omitted} more" if omitted > 0 else "")
+
+
+def as_sentence(text: str) -> str:
+    """End a text with a full stop."""
+    return text if text.endswith((".", "?", "!")) else f"{text}."
+
+
+def failure_lines(error: str, output: str = "", result: str = "", next_step: str = "") -> list[str]:
+    """Return the labelled lines in which every command shows a failure. Empty parts are left out."""
+    parts = {"Error": as_sentence(error), "Output": output, "Result": result and as_sentence(result), "Next": next_step}
+    return [f"{label}: {text}" for label, text in parts.items() if text]

@@ -18,8 +18,6 @@ HOOK_TIMEOUT: Final = "HookTimeout"
 IMAGE: Final = "Image"
 TIMEOUT_S: Final = 900
 TIMEOUT_S_MAX: Final = 86_400
-PREPARATION_KIND: Final = "(preparation)"
-"""The type of the entries among a resource's providers that name the preparations which its start waits for."""
 
 _RELEASE_SETTINGS: Final = (
     PREPARE_COMMAND,

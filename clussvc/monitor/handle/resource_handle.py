@@ -30,7 +30,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
 )
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
-from clussvc.model.resources.server_tls import ServerIdentity, identity_in
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.states import StateChangeReason
 from clussvc.monitor.calls.health import ServerHealth
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
@@ -236,13 +236,14 @@ class ResourceHandle:
         known = {provider.name: provider for provider in self._current_providers}
         self._current_providers = tuple(known.get(provider.name, provider) for provider in spec.providers)
         self.journey = spec.journey
+        self.preparations = spec.preparations
         self._pending_timeout_ms = spec.pending_timeout_ms
         self._level = spec.level
         self._reporter.send_disk_protection(spec.level)
 
     def _update_identity(self, spec: ResourceSpec) -> None:
         """Keep the former hosts during a run, because a changed address serves clients until it is restarted."""
-        identity, former = identity_in(spec.providers), self.server_identity
+        identity, former = spec.server_identity, self.server_identity
         if identity is not None and former is not None and self.in_run:
             hosts = tuple(dict.fromkeys((*identity.hosts, *former.hosts)))
             identity = replace(identity, hosts=hosts[: max(HOSTS_MAX, len(identity.hosts))])

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change, Start
+from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import ALL
 from clussvc.plugin.commands.output.screen import Screen
@@ -134,9 +135,12 @@ def outcome_of(row: OperationRow, finished: Callable[[OperationRow], Screen]) ->
 
 
 def _require_no_error(row: OperationRow) -> None:
-    if row["error"] is not None:
-        message = f"{row['error']['message']} {row['left_behind']}".strip()
-        raise CommandFailed(row["error"]["status"], message, row["error"]["code"])
+    if row["error"] is None:
+        return
+    from clussvc.model.facts.resources.reports import with_result  # Only a failure needs the classes of the facts.
+
+    error = with_text_facts(row)["error"] or row["error"]
+    raise CommandFailed(error["status"], with_result(error["message"], row["left_behind"]), error["code"])
 
 
 def step_name(step: str) -> str:

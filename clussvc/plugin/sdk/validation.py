@@ -6,12 +6,14 @@ service. Nothing here depends on a resource monitor.
 
 from __future__ import annotations
 
+import errno
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -105,7 +107,13 @@ def as_problems(answer: object) -> tuple[str, ...]:
     if answer is False:
         return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
-    return tuple(fitted(plain_text(each), PROBLEM_LENGTH_MAX, masking.head) for each in items[:PROBLEMS_MAX] if each)
+    return tuple(fitted(_problem(item), PROBLEM_LENGTH_MAX, masking.head) for item in items[:PROBLEMS_MAX] if item)
+
+
+def _problem(item: object) -> str:
+    if isinstance(item, OSError) and item.errno in (errno.EADDRINUSE, errno.EBUSY):
+        return InUse(problem=plain_text(item.strerror))
+    return plain_text(item)
 
 
 def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int, blame: str = "") -> tuple[str, ...]:

@@ -448,7 +448,8 @@ class ResourceType(ABC):
         """Check the prerequisites on this node. Return one sentence for each problem, or raise an error.
 
         Called on nodes that do not run the resource. It may inspect the node (programs, users, free ports) and must
-        change nothing. The function ``missing`` covers most prerequisites.
+        change nothing. The function ``missing`` covers most prerequisites. For anything else that the running resource
+        would use itself, return ``OSError(errno.EBUSY, sentence)``, so that it is no obstacle to a restart.
         """
         return ()
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import LiveMigration, PropertyValue
+from clussvc.model.monitor_messages import LiveMigration, PreparationSpec, PropertyValue
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.plugin.takeover import Backlog
@@ -349,6 +349,10 @@ class Resource(Protocol):
 
     def providers(self, type_name: str) -> Sequence[Provider]:
         """Return all dependencies of that type, nearest first. For IP Address, the IPv6 addresses come last."""
+
+    @property
+    def preparations(self) -> Sequence[PreparationSpec]:
+        """The preparations that a start waits for, by the latest properties. Only built-in programs have any."""
 
     def current_providers(self, type_name: str) -> Sequence[Provider]:
         """Like ``providers``, but for a Network Name with the alternatives that are online now, not at its start."""

@@ -80,7 +80,7 @@ def action_handlers(parts: Parts, *, is_observer: bool) -> dict[type[Action], Ca
         UseWitnessDecision: logs.use_decision,
         StartMonitor: parts.monitors.start_monitor,
         StopMonitor: parts.monitors.stop_monitor,
-        CommandMonitor: lambda action: parts.monitors.supervisor.send(action.monitor, action.command),
+        CommandMonitor: parts.monitors.send,
         LogRecord: parts.records.log_local,
         FenceSelf: parts.fencing.fence_self,
         FenceNode: parts.fencing.fence_node,

@@ -6,12 +6,14 @@ import sys
 from collections.abc import Callable
 
 from clussvc.core.actions import (
+    CommandMonitor,
     StartMonitor,
     StopMonitor,
 )
 from clussvc.core.events import (
     MonitorReported,
 )
+from clussvc.migrations.monitors import for_any_monitor
 from clussvc.migrations.sentences.translation import with_texts_read
 from clussvc.model.errors import error_text
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
@@ -56,6 +58,10 @@ class Monitors:
             )
             return
         self.supervisor.start(action.monitor)
+
+    def send(self, action: CommandMonitor) -> None:
+        """Send a command to a monitor."""
+        self.supervisor.send(action.monitor, for_any_monitor(action.command) if self._inherits else action.command)
 
     def stop_monitor(self, action: StopMonitor) -> None:
         """Mark a monitor as clean, and then stop it."""

@@ -11,9 +11,10 @@ from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
 from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.reports import FailureReport, report_of
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
+from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
@@ -63,17 +64,20 @@ def selected(
 
 
 def status(
-    session: Session, name: str | None, node: str | None, only: Sequence[Mapping[str, Any]] | None = None
+    session: Session,
+    name: str | None,
+    node: str | None,
+    only: Sequence[Mapping[str, Any]] | None = None,
+    *,
+    notes_failures: bool = True,
 ) -> Screen:
     """Show the status table, or ``only`` these rows, with notes on their conditions."""
     rows = session.call(api.resource.status(name, node)) if only is None else only
     if disabled := [each["name"] for each in rows if each.get("disabled")]:
         session.note(f"Disabled: {', '.join(disabled)}.")
     for one in (row for shown in rows for row in shown["instances"] or (shown,)):
-        if one["state"] == "Failed" and one["detail"]:
-            session.note(
-                f"Resource '{one['name']}' failed on {one['node']}: {cause_of(with_text_facts(one)['detail'])}."
-            )
+        if notes_failures and (report := _failure_report(one)):
+            session.note(str(report))
         if failure := one.get("reload_failure"):
             session.note(f"Resource '{one['name']}' {failure}.")
         for warning in one.get("warnings", ()):
@@ -111,7 +115,7 @@ def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]], *, h
 @_NAME
 def show(session: Session, resource: str) -> Screen:
     """Show a resource with its dependencies, owners and settings."""
-    (row,) = status(session, resource, None).data
+    (row,) = status(session, resource, None, notes_failures=False).data
     providers = [provider["name"] for provider in session.call(api.resource.dependencies(resource))]
     possible_owners = session.call(api.resource.owners(resource))
     private = [one for one in properties.Properties(session, "resource", resource).rows() if one["private"]]
@@ -128,6 +132,9 @@ def show(session: Session, resource: str) -> Screen:
         ("Restart pending for", row.get("restart_pending") or ""),
     ]
     lines = layout.facts(facts, session.paint)
+    step = f"For the remedy, run: {command('explain', row['name'])}"
+    for report in filter(None, map(_failure_report, row["instances"] or (row,))):
+        lines += ["", *map(layout.text, report.with_fields(next_step=step).lines())]
     if private:
         lines += [
             "",
@@ -136,6 +143,12 @@ def show(session: Session, resource: str) -> Screen:
         ]
     data = {**row, "depends_on": providers, "possible_owners": possible_owners, "private": private}
     return Screen(text="\n".join(lines), data=data)
+
+
+def _failure_report(row: Mapping[str, Any]) -> FailureReport | None:
+    if row["state"] != "Failed" or not row["detail"]:
+        return None
+    return report_of(with_text_facts(row)["detail"], resource=row["name"], node=row["node"])
 
 
 def _summary(row: Mapping[str, Any]) -> str:

@@ -56,7 +56,7 @@ def test_a_failure_is_final_only_after_it_persists(place, local, group):
     assert (early["progress"], early["final"]) == ("failed", False)
     assert (final["progress"], final["final"]) == ("failed", True)
     assert time.monotonic() - begun_s >= FAILURE_STANDS_MS / 1_000
-    assert final["why"] == "Group 'G' on NODE1 has failed resources: R (it was told to fail)."
+    assert final["facts"]["why"]["fields"]["error"]["text"] == "R failed on NODE1: it was told to fail"
 
 
 def test_a_deleted_group_is_skipped_unless_it_is_the_only_one(place, local, group):

@@ -307,6 +307,7 @@ def test_script_functions_with_other_signatures_are_not_entry_points(driver: Dri
     )
     assert ResourceState.ONLINE is driver.online(store).state
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 1})))
+    assert "a restart is needed to apply Port" == said(driver)
     assert "this takes effect when it is next brought online: Port" == said(driver)
     driver.send(TakeOffline(resource=store.resource, epoch=1))
     assert "" == driver.wait_state(store, ResourceState.OFFLINE).detail

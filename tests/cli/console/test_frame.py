@@ -15,7 +15,7 @@ def test_the_headline_is_not_green_while_a_node_is_down(console, page):
     console.access.kill("NODE3")
     expect(page.locator(".headline")).to_have_class(re.compile("warn"))
     expect_text(page, "Degraded", "#bar")
-    expect(page.locator(".problem", has_text="NODE3 is down")).to_contain_text("Next step")
+    expect(page.locator(".problem", has_text="NODE3 is down")).to_contain_text("Next:")
 
 
 def test_a_failure_has_a_short_headline_and_fits_a_phone(console, page):
@@ -25,7 +25,7 @@ def test_a_failure_has_a_short_headline_and_fits_a_phone(console, page):
     page.set_viewport_size(browser.PHONE)
     expect(page.locator(".headline")).to_have_class(re.compile("bad"))
     assert len(page.locator(".headline h1").inner_text()) < 80
-    expect(page.locator(".problem").first).to_contain_text(re.compile("NODE1.*told to fail.*Next step"))
+    expect(page.locator(".problem").first).to_contain_text(re.compile("NODE1.*told to fail.*Next:"))
     assert browser.overflow_px(page) == 0
     browser.check_accessibility(page)
 

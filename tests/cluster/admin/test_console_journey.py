@@ -106,7 +106,7 @@ def recover_from_a_bad_change(lab, page):
     expect(page.locator("dialog .impact", has_text="Stops")).to_contain_text("WEB Program")
     confirm(page, "Restart")
     expect_text(page, "Failed", "main .page-title")
-    expect(page.locator(".problem").first).to_contain_text(re.compile("on NODE.*exit status 3: no licence"))
+    expect(page.locator(".problem").first).to_contain_text(re.compile("on NODE.*exit status 3.*Output: no licence"))
     browser.check_accessibility(page)
     press(page, "Availability", "tab")
     page.locator(".with-action", has_text="echo no licence").get_by_role("button", name="Undo").press("Enter")
@@ -183,7 +183,7 @@ def fail_a_node(database, page):
     expect_text(page, "2 of 3 up")
     expect_text(page, "Tolerates a node failureNo")
     expect(page.locator(HEADLINE)).not_to_have_class(re.compile("good"))
-    expect(page.locator(".problem", has_text="NODE2 is down").first).to_contain_text("Next step")
+    expect(page.locator(".problem", has_text="NODE2 is down").first).to_contain_text("Next:")
     for group in ("WEB", "SQL"):
         expect(places(page, group).nth(1)).not_to_have_text("Online")
         expect(places(page, group).filter(has_text="Online")).to_have_count(1)

@@ -76,7 +76,7 @@ def test_a_start_waits_for_the_preparations_of_its_group_and_its_directory(world
     config = world.access.config()
     node = next(iter(config.nodes))
 
-    waiting = {one.name for one in config.resources.values() if PreparationIndex().entries(config, one, node)}
+    waiting = {one.name for one in config.resources.values() if PreparationIndex().needed_by(config, one, node)}
     assert waiting == {"App", "Worker", "Job"}
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.groups.progress import Operation, Stage, of_all, of_group, of_node, of_quorum, of_resource
 from clussvc.model.facts.resources.details import RestartDue, StartFailed
+from clussvc.model.facts.resources.reports import FailedIn
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import FailoverRequest, Move
 from clussvc.model.resources.failures import NodeFailure
@@ -57,14 +58,15 @@ def app(state="Online", **fields):
             [app("Failed", detail="x")],
             ONLINE,
             FAILED,
-            "Group 'SQL' on NODE1 has failed resources: APP (x).",
+            "APP failed on NODE1: x. Group 'SQL' is not online. For the remedy, run: cluster explain SQL.",
         ),
         (
             group("SQL", 1, failover=REQUEST),
             [app("Failed")],
             MOVE,
             PENDING,
-            "Group 'SQL' on NODE1 has failed resources: APP.",
+            "APP failed on NODE1: no reason was given. Group 'SQL' is not online. For the remedy, run: cluster explain"
+            " SQL.",
         ),
         (group("SQL", 1), [app("Offline")], OFFLINE, DONE, "Group 'SQL' on NODE1 is Offline."),
         (
@@ -135,7 +137,7 @@ def test_progress_uses_the_owners_last_failure_if_no_detail_is_stored():
     config = cluster(group("SQL", 1), one)
     progress = of_resource(config, replace(VIEW, resources={one.id: seen}), one, Operation.RESOURCE_ONLINE)
 
-    assert progress.why == "Resource 'APP' on NODE1 is Failed (no licence)."
+    assert FailedIn.within(progress.why).error == "no licence"
 
 
 @pytest.mark.parametrize(
@@ -225,7 +227,7 @@ def test_a_start_has_failed_while_it_only_waits_for_a_retry(fields, its, stage):
     results += [of_resource(config, VIEW, one, Operation.RESOURCE_ONLINE) for one in (its, dependent)]
 
     assert [progress.stage for progress in results] == [stage] * 4
-    assert stage is PENDING or all("(no licence)" in progress.why for progress in results)
+    assert stage is PENDING or all(FailedIn.within(progress.why).error == "no licence" for progress in results)
     assert of_group(config, VIEW, sql, OFFLINE).stage is PENDING
 
 

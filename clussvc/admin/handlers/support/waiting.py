@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from clussvc.admin.access import ClusterAccess
+from clussvc.api.support.row_facts import with_row_facts
 from clussvc.groups.progress import FAILURE_STANDS_MS, Progress, Stage, of_all
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def wait_for_operation(
 
 def _answer(found: Mapping[str, Progress], stage: Stage, *, final: bool) -> ProgressReport:
     first = next((each for each in found.values() if each.stage is stage), None)
-    return {
+    report: ProgressReport = {
         "progress": stage.value,
         "final": final,
         "why": first.why if first is not None else "",
@@ -64,3 +65,4 @@ def _answer(found: Mapping[str, Progress], stage: Stage, *, final: bool) -> Prog
         "open": [name for name, each in found.items() if each.stage is not Stage.DONE],
         "of": len(found),
     }
+    return with_row_facts(report)

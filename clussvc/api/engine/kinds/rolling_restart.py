@@ -21,6 +21,7 @@ from clussvc.api.engine.rolling.turn import release_instances, take_turn
 from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
+from clussvc.model.facts.resources.reports import with_result
 from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.security.risks import Risk
 from clussvc.model.win32 import Win32
@@ -225,7 +226,7 @@ def _failing_with(code: str, remark: str = "") -> Iterator[None]:
     try:
         yield
     except Failed as failure:
-        raise Failed(failure.status, f"{failure.message} {remark}".strip(), code) from failure
+        raise Failed(failure.status, with_result(failure.message, remark), code) from failure
 
 
 def release(run: Run) -> None:

@@ -13,6 +13,9 @@ from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.rolling.instances import Instance, Place, Rollout
 from clussvc.api.engine.rolling.state import ROLLOUT, including
 from clussvc.api.engine.run import Run
+from clussvc.model.facts.resources.reports import FailureReport, split_output
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 
 GRACE_S: Final = 1.0
@@ -100,7 +103,14 @@ def unhealthy(run: Run, instance: Instance, problem: str, cause: str, status: in
     """Remember that the instance is broken, and return the failure."""
     state = ROLLOUT.load(run)
     ROLLOUT.save(run, replace(state, broken=including(state.broken, instance.group)))
-    return Failed(status, f"'{instance.group}' on {instance.node} {problem}. {cause.rstrip('.')}.", UNHEALTHY)
+    error, output = split_output(cause)
+    logs = command("logs", instance.group.partition(INSTANCE_SIGN)[0])
+    report = FailureReport(
+        error=f"'{instance.group}' on {instance.node} {problem}. {error.rstrip('.')}.",
+        output=output,
+        next_step=f"For the full output, run: {logs}",
+    )
+    return Failed(status, report, UNHEALTHY)
 
 
 def _failure_since(instance: Instance, known_ms: int) -> str:

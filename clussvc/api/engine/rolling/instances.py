@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from clussvc import api
 from clussvc.api.engine.cluster import Cluster
 from clussvc.api.engine.run import Run
 from clussvc.api.engine.typed_state import from_json
+from clussvc.model.facts.fact import Text
+from clussvc.model.facts.texts import with_facts
 from clussvc.model.resources.deployments import DrainedHost
 
 Place = tuple[str, str]
@@ -33,10 +36,10 @@ class Instance:
     in_sync: bool
     connected: bool
     failed_ms: int
-    failure: str
-    fault: str
+    failure: Text
+    fault: Text
     rejected: Mapping[str, str]
-    failed_check: str
+    failed_check: Text
     doubt: str
     ready: bool
     stopping: bool
@@ -81,7 +84,7 @@ class Rollout:
     def instances_by_group(self, run: Run) -> list[list[Instance]]:
         """Return the running instances of each group."""
         answers = run.call(api.group.restart_steps_of([*self.groups], self.with_failover_groups))
-        return [[from_json(Instance, row) for row in rows] for rows in answers]
+        return [[_instance(row) for row in rows] for rows in answers]
 
     def is_overdue(self, waited_s: float) -> bool:
         """Return whether a wait has reached the limit."""
@@ -90,4 +93,8 @@ class Rollout:
 
 def instances_of(cluster: Cluster, group: str, *, failover: bool = False) -> list[Instance]:
     """Return the running instances of a parallel group, or with ``failover`` also a failover group itself."""
-    return [from_json(Instance, row) for row in cluster.call(api.group.restart_steps(group, failover))]
+    return [_instance(row) for row in cluster.call(api.group.restart_steps(group, failover))]
+
+
+def _instance(row: Mapping[str, Any]) -> Instance:
+    return with_facts(from_json(Instance, row), row.get("facts", {}))

@@ -17,8 +17,6 @@ from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     ResourceSpec,
-    mount_entries,
-    secret_names_entry,
 )
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -66,10 +64,6 @@ class SpecBuilder:
         # A primary resource may create the data of its replica.
         mounts = {point for user in (resource, *replicas_of(config, resource)) for point in user.required_mounts}
         mounts |= foreign_mounts(config, resource)
-        further_entries = secret_names_entry(secret_names) + mount_entries(mounts)
-        further_entries += self._preparations.entries(config, resource, self._node)
-        if identity := server_identity(config, resource, self._node):
-            further_entries += (identity.entry(),)
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,
@@ -83,7 +77,7 @@ class SpecBuilder:
             looks_alive_interval_ms=looks_alive_ms,
             is_alive_interval_ms=is_alive_ms,
             pending_timeout_ms=resource.pending_timeout_ms,
-            providers=providers_of(config, resource, self._node, self._table.is_online) + further_entries,
+            providers=providers_of(config, resource, self._node, self._table.is_online),
             maintenance=resource.maintenance or bool(maintenance_reason(config, group)),
             checkpoints=checkpoint_specs(config, resource.id, self._node),
             instances=len(config.instances_of(parallel)) if parallel is not None else 0,
@@ -97,6 +91,10 @@ class SpecBuilder:
             group_serves=follows_group(config, resource) and self._serves(config, resource),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,
             level=config.level,
+            secret_names=tuple(sorted(secret_names)),
+            required_mounts=tuple(sorted(mounts)),
+            preparations=self._preparations.needed_by(config, resource, self._node),
+            server_identity=server_identity(config, resource, self._node),
         )
 
     def _serves(self, config: Config, resource: Resource) -> bool:

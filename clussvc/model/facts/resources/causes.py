@@ -148,7 +148,7 @@ class CommandTimedOut(CheckTimedOut, code="command-timed-out"):
         return f"{self.program} did not finish within {self.limit_ms} ms and was killed"
 
 
-class CommandFailed(Fact, code="check-command-failed"):
+class CheckCommandFailed(Fact, code="check-command-failed"):
     """The command of a check has exited with an error."""
 
     program: str

@@ -55,7 +55,7 @@ _KINDS: Final[dict[type[Fact], FailureKind]] = {
     causes.CallTimedOut: FailureKind.TIMEOUT,
     causes.CheckFailed: FailureKind.CHECK_FAILED,
     causes.CheckNeverPassed: FailureKind.CHECK_FAILED,
-    causes.CommandFailed: FailureKind.CHECK_FAILED,
+    causes.CheckCommandFailed: FailureKind.CHECK_FAILED,
     causes.UnexpectedStatus: FailureKind.CHECK_FAILED,
     SubnetMissing: FailureKind.SUBNET_MISSING,
 }
@@ -78,13 +78,18 @@ class Failure:
     decision: Text
     """Why the restart policy has given up; empty if it has not."""
 
+    @property
+    def result(self) -> str:
+        """The decision as a sentence."""
+        return self.decision and f"{self.decision[:1].upper()}{self.decision[1:]}."
+
 
 def failure_in(detail: str) -> Failure:
     """Return the failure that a resource's detail, failure record or ignored failure describes."""
     operations = (_OPERATIONS[type(fact)] for fact in facts_within(detail) if type(fact) in _OPERATIONS)
     kinds = (kind for fact_class, kind in _KINDS.items() if fact_class.occurs_in(detail))
     cause = cause_of(detail)
-    exited = causes.ProcessExited.within(detail) or causes.CommandFailed.within(detail)
+    exited = causes.ProcessExited.within(detail) or causes.CheckCommandFailed.within(detail)
     return Failure(
         operation=next(operations, FailedOperation.MONITOR),
         kind=next(kinds, FailureKind.ERROR),

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.user_input import units
+from clussvc.model.user_input.phrases import failure_lines
 from clussvc.model.user_input.text import width
 from clussvc.plugin.commands.output.layout import Paint, cell, shortened
 
@@ -24,8 +25,11 @@ def state_of(one: Data) -> str:
 
 def problem_lines(problem: Data, now_ms: int, paint: Paint, columns: int | None) -> list[str]:
     """Format a problem: its object, node, age, cause and next step."""
-    cause = f": {problem['cause']}" if problem["cause"] else ""
+    error = problem.get("error")  # A node of 0.5.0 gives only the cause.
+    cause = f": {problem['cause']}" if problem["cause"] and not error else ""
     first, *rest = wrapped(cell(f"* {problem_title(problem, now_ms)}{cause}."), columns)
+    for line in failure_lines(error, problem["output"], problem["result"]) if error else ():
+        rest += wrapped(f"  {cell(line)}", columns)
     steps = _step_lines(problem, columns) if problem["next_step"] else []
     return [paint(first[:1], problem["health"]) + first[1:], *rest, *steps]
 

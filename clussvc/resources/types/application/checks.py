@@ -17,10 +17,10 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import (
+    CheckCommandFailed,
     CheckFailed,
     CheckNeverPassed,
     CheckTimedOut,
-    CommandFailed,
     UnexpectedStatus,
 )
 from clussvc.model.facts.resources.details import NotReady, PendingCheck
@@ -81,7 +81,7 @@ class _ProgramCommand(Check):
         self.status = 0
         result = self.run(self.argv, self.timeout_ms)
         self.status = result.status
-        failure = CommandFailed(program=self.argv[0], status=result.status)
+        failure = CheckCommandFailed(program=self.argv[0], status=result.status)
         return with_output(failure, result.output, length_max=160) if result.status else ""
 
 

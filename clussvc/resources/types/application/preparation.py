@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.user_input.program_hooks import IMAGE, PREPARATION_KIND, TIMEOUT_S_MAX
+from clussvc.model.user_input.program_hooks import TIMEOUT_S_MAX
 from clussvc.plugin.types.base import Resource
 from clussvc.system.files import read_or_empty, replace_file
 
@@ -86,39 +86,39 @@ class PreparationRecords:
 def is_prepared(resource: Resource) -> bool:
     """Return whether this node is prepared for the latest properties of the resource."""
     records = PreparationRecords(resource.run_folder.parent)
-    return all(records.is_done(entry.name) for entry in resource.current_providers(PREPARATION_KIND))
+    return all(records.is_done(entry.key) for entry in resource.preparations)
 
 
 def forget_pulls(resource: Resource, image: str) -> None:
     """Have the preparations that pulled this image run again before the resource starts."""
     records = PreparationRecords(resource.run_folder.parent)
-    for entry in resource.current_providers(PREPARATION_KIND):
-        if getattr(entry, IMAGE, None) == image:
-            records.forget(entry.name)
+    for entry in resource.preparations:
+        if entry.image == image:
+            records.forget(entry.key)
 
 
 def await_preparations(resource: Resource) -> None:
     """Wait until this node is prepared for the resource. Raises ClusterError(``not-prepared``)."""
-    if not resource.providers(PREPARATION_KIND):
+    if not resource.preparations:
         return
     records = PreparationRecords(resource.run_folder.parent)
     requested: set[str] = set()
     failures: list[str] = []
 
     def has_ended() -> bool:
-        entries = resource.current_providers(PREPARATION_KIND)
-        pending = next((entry for entry in entries if not records.is_done(entry.name)), None)
+        entries = resource.preparations
+        pending = next((entry for entry in entries if not records.is_done(entry.key)), None)
         if pending is None:
             return True
-        if pending.name not in requested:
-            requested.add(pending.name)
-            resource.report_waiting(f"the preparation of {pending.Of}")
+        if pending.key not in requested:
+            requested.add(pending.key)
+            resource.report_waiting(f"the preparation of {pending.resource}")
             try:
-                records.request(pending.name)
+                records.request(pending.key)
             except OSError as error:
-                failures.append(f"the preparation of {pending.Of} cannot be requested: {error.strerror}")
-        elif records.failure(pending.name):
-            failures.append(f"the preparation of {pending.Of} {records.failure(pending.name)}")
+                failures.append(f"the preparation of {pending.resource} cannot be requested: {error.strerror}")
+        elif records.failure(pending.key):
+            failures.append(f"the preparation of {pending.resource} {records.failure(pending.key)}")
         return bool(failures)
 
     resource.wait_until(has_ended, limit_ms=1000 * TIMEOUT_S_MAX)  # The service enforces HookTimeout.

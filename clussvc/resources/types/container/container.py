@@ -27,7 +27,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.model.user_input.program_hooks import PREPARATION_KIND
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
 from clussvc.plugin import masking
 from clussvc.plugin.sdk.paths import private_run_directory
@@ -232,7 +231,7 @@ class Container(ServerType):
 
     def online(self) -> None:
         """Start the container, and wait until its checks pass."""
-        if self.resource.providers(PREPARATION_KIND) and self._lacks_image():
+        if self.resource.preparations and self._lacks_image():
             forget_pulls(self.resource, self.text("Image"))
         await_preparations(self.resource)
         super().online()

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.resources.causes import CommandFailed, WithOutput
+from clussvc.model.facts.resources.causes import CheckCommandFailed, WithOutput
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.plugin import masking
 from clussvc.plugin.types.base import Resource
@@ -53,7 +53,7 @@ class CommandCheck(Check):
         if result.status == 0:
             return ""
         last_line = masking.head(masking.last_line(result.output), OUTPUT_CHARS_MAX)
-        failure = CommandFailed(program=self._argv[0], status=result.status)
+        failure = CheckCommandFailed(program=self._argv[0], status=result.status)
         return WithOutput(error=failure, output=last_line) if last_line else failure
 
 

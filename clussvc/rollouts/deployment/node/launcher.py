@@ -20,7 +20,7 @@ from clussvc.groups.providers import absent_paths, providers_of
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
+from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.hooks import CommandState
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, has_command, timeout_of
@@ -98,7 +98,8 @@ def job_of(config: Config, resource: Resource, order: CommandOrder, node: NodeId
         group_name=config.groups[base.group].name,
         node_name=config.node_name(node),
         private=values,
-        providers=providers_of(config, resource, node) + secret_names_entry(secret_names),
+        providers=providers_of(config, resource, node),
+        secret_names=tuple(sorted(secret_names)),
     )
     return Job(
         purpose=order.purpose,

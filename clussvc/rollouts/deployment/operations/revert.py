@@ -7,6 +7,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.rolling.health import UNHEALTHY
 from clussvc.api.engine.rolling.instances import instances_of
 from clussvc.api.engine.rolling.state import REPLICAS, ROLLOUT
 from clussvc.api.engine.run import Run
@@ -92,9 +93,9 @@ def _what_is_left(run: Run, plan: GroupPlan) -> str:
 
 
 def _log_advice(run: Run, plans: list[GroupPlan]) -> list[str]:
-    """Point to the output after a failure, whose message has only the last lines. That of a hook does so itself."""
+    """Point to the output after a failure, unless its message does: that of a hook or an instance."""
     error = run.current().progress.error
-    if error is None or error.status == Win32.CANCELLED or error.code in _BEFORE_ROLLOUT:
+    if error is None or error.status == Win32.CANCELLED or error.code in (*_BEFORE_ROLLOUT, UNHEALTHY):
         return []
     commands = [f"'{command('logs', plan.name)}'" for plan in reversed(plans) if plan.rolls]
     return [f"For the full output, run {' or '.join(commands[:3])}."] if commands else []

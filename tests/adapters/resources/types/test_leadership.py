@@ -22,7 +22,6 @@ from clussvc.model.monitor_messages import (
     TakeOffline,
     TerminateResource,
     WarningChanged,
-    mount_entries,
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -128,12 +127,23 @@ def test_kept_data_that_accumulate_cause_a_warning(driver, copy, tmp_path):
 def test_a_resource_does_not_start_without_its_required_mounts(driver, tmp_path):
     (tmp_path / "script.py").write_text(SCRIPT)
     script = spec("script#1", "Generic Script", ScriptFilepath=str(tmp_path / "script.py"))
-    driver.send(OpenResource(spec=replace(script, instance=1, providers=mount_entries(["/proc", str(tmp_path)]))))
+    driver.send(
+        OpenResource(
+            spec=replace(
+                script,
+                instance=1,
+                required_mounts=(
+                    "/proc",
+                    str(tmp_path),
+                ),
+            )
+        )
+    )
     driver.send(BringOnline(resource=script.resource, epoch=1))
     driver.wait(ResourceReported, lambda report: f"because {tmp_path} is not mounted" in report.detail)
     assert not (tmp_path / "pid").exists()
 
-    driver.send(OpenResource(spec=replace(script, instance=1, providers=mount_entries(["/proc/"]))))
+    driver.send(OpenResource(spec=replace(script, instance=1, required_mounts=("/proc/",))))
     driver.wait_state(script, ONLINE)
 
 
@@ -220,7 +230,7 @@ def test_a_replica_that_waits_for_data_does_not_go_on_without_a_mount_that_is_ad
     driver.send(BringOnline(resource=replica.resource, epoch=1))
     wait_until((tmp_path / "role").exists, "the replica waits")
 
-    driver.send(OpenResource(spec=replace(replica, providers=mount_entries([str(tmp_path)]))))
+    driver.send(OpenResource(spec=replace(replica, required_mounts=(str(tmp_path),))))
 
     assert "is not mounted" in driver.wait_state(replica, FAILED).detail
     driver.send(TerminateResource(resource=replica.resource, epoch=1))

@@ -252,7 +252,7 @@ groups:
     ("option", "fault", "exit_code", "text"),
     [
         ("--wait", None, 0, "The change was made."),
-        ("--wait", "fails", 1, "APP (it was told to fail)"),
+        ("--wait", "fails", 1, "it was told to fail"),
         ("--timeout 1", "hangs", 8, "has not finished starting"),
         ("--no-wait", "fails", 0, "The change was made."),
         ("", "fails", 0, "The change was made."),

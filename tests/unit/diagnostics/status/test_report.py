@@ -260,7 +260,8 @@ def test_an_instance_that_restarts_by_itself_is_not_online_and_needs_no_command(
     assessment = Assessment(config, MEMBER, NOW_MS)
 
     assert assessment.headline.startswith("WEB is only partly online, and SITE failed on NODE1")
-    expected = "It is being restarted. To find the cause: cluster resource logs SITE --node NODE1"
+    expected = "To find the cause: cluster resource logs SITE --node NODE1"
+    assert assessment.problems[0].result == "SITE is being restarted."
     assert expected == assessment.problems[0].next_step
 
 

@@ -1,15 +1,20 @@
 """The parts of a failure follow from its facts, whatever the names are and whatever the program prints."""
 
+import errno
+
 import pytest
 
 from clussvc.admin.checks.restarts import without_own_claims
 from clussvc.model.facts.resources import causes, details, events, suspension
 from clussvc.model.facts.resources.failures import FailureKind, failure_in
 from clussvc.model.facts.resources.readiness import InUse, with_remedy
+from clussvc.model.facts.resources.reports import report_of
+from clussvc.model.facts.resources.restarts import RestartDisabled
 from clussvc.model.facts.resources.sizes import fitted
 from clussvc.monitor.notices import NOTICE_LENGTH_MAX, notice_text
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.output_tail import with_output
+from clussvc.plugin.sdk.validation import as_problems
 
 EXIT = causes.ProcessExited(pid=7, program="/app", status=3)
 RAISED = causes.ScriptFailed(function="online", error=describe_error(RuntimeError("port 80 is taken")))
@@ -27,7 +32,7 @@ def test_the_name_of_a_resource_does_not_change_its_failure(name):
 
 @pytest.mark.parametrize("output", ["crash loop: x", "did not respond within 5 ms", "online failed: was killed"])
 def test_what_a_program_prints_does_not_change_its_failure(output):
-    failure = failure_in(with_output(causes.CommandFailed(program="/check", status=1), output))
+    failure = failure_in(with_output(causes.CheckCommandFailed(program="/check", status=1), output))
     plain = failure_in(output)
 
     assert (failure.kind, failure.operation, failure.is_crash_loop) == ("check-failed", "monitor", False)
@@ -64,6 +69,21 @@ def test_only_what_is_in_use_may_be_used_by_the_resource_itself():
     problems = [with_remedy(InUse(problem="port 80 is taken"), "; choose another"), "the licence has already expired"]
 
     assert without_own_claims(problems) == problems[1:]
+    assert without_own_claims(as_problems(OSError(errno.EBUSY, "the device is open"))) == []
+
+
+def test_a_command_shows_a_failure_in_labelled_lines():
+    failure = details.StartFailed(failure=with_output(EXIT, "No module named missing"))
+    detail = details.StaysFailed(failure=failure, decision=RestartDisabled())
+
+    report = report_of(detail, resource="APP", node="NODE1", next_step="Fix it.")
+
+    assert report.lines() == [
+        "Error: APP failed to start on NODE1: process 7 (/app) ended with exit status 3.",
+        "Output: No module named missing",
+        "Result: The resource is not restarted, because RestartAction is 0.",
+        "Next: Fix it.",
+    ]
 
 
 @pytest.mark.parametrize(

@@ -53,5 +53,5 @@ function withControl({ intro, line, command: words, values }) {
 }
 
 export function nextStep({ next_step: text, next_action: next }) {
-  return h("p.next-step", h("strong", "Next step: "), next ? withControl(next) : text);
+  return h("p.next-step", h("strong", "Next: "), next ? withControl(next) : text);
 }

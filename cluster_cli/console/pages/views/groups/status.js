@@ -58,6 +58,14 @@ function cause(text) {
   return h("details.long", h("summary", `${sentence.slice(0, CAUSE_LENGTH_MAX - 60)}…`), h("p", sentence));
 }
 
+function labelled(label, content) {
+  return h("p", h("strong", `${label}: `), content);
+}
+
+function failureLines({ error, output, result }) {
+  return [labelled("Error", error), output && labelled("Output", h("code", output)), result && labelled("Result", result)];
+}
+
 function problemItem(problem, nowMs) {
   const tone = problem.health === "ok" ? "info" : toneOf(problem.health);
   const href = subjectHref(problem);
@@ -70,7 +78,7 @@ function problemItem(problem, nowMs) {
     h(
       "div",
       h("div.problem-title", href && href !== location.hash ? h("a", { href }, title) : title, none(where.join(", "))),
-      cause(problem.cause),
+      problem.error ? failureLines(problem) : cause(problem.cause),
       problem.next_step && nextStep(problem),
     ),
   );

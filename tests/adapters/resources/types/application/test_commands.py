@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
+from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.user_input.config_files import ConfigFile
 from clussvc.rollouts.deployment.node import launcher
 from clussvc.rollouts.deployment.node.records import Job
@@ -26,7 +26,7 @@ def job(*argv, purpose="run", timeout_s=60, **values):
         group_name="SHOP",
         node_name="NODE1",
         private={"CommandLine": "true", **values},
-        providers=secret_names_entry({"secretenvironment"}),
+        secret_names=("secretenvironment",),
     )
     preparation = "a-b" if values.keys() & {"Image", "PrepareCommand"} else ""
     return Job(

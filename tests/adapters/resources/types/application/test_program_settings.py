@@ -21,7 +21,6 @@ from clussvc.model.monitor_messages import (
     ResourceReported,
     TakeOffline,
     WarningChanged,
-    secret_names_entry,
 )
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.settings import FILES_BYTES_MAX
@@ -151,7 +150,7 @@ def test_a_failed_check_does_not_quote_the_output_of_an_earlier_run(driver, tmp_
 def test_a_failure_shows_no_part_of_a_long_marked_secret(driver, tmp_path):
     signed = "".join(f"{number}x" for number in range(110))
     app = shell(tmp_path, "echo rejected $SIGNED; exit 3", Environment=(f"SIGNED={signed}",))
-    detail = failure_of(driver, replace(app, providers=secret_names_entry({"environment"})))
+    detail = failure_of(driver, replace(app, secret_names=("environment",)))
     assert detail.endswith("status 3. Output: rejected ***")
 
 
@@ -164,7 +163,7 @@ def test_a_failure_shows_no_part_of_a_long_marked_secret(driver, tmp_path):
     ],
 )
 def test_the_output_is_cut_between_words(output, excerpt):
-    assert f"x: {excerpt}" == with_output("x", output, length_max=26)
+    assert excerpt == with_output("x", output, length_max=34).output
 
 
 def test_a_program_that_daemonizes_is_told_to_stay_in_the_foreground(driver, tmp_path):
@@ -277,7 +276,7 @@ def test_a_separate_check_of_an_instance_waits_for_its_program(driver, tmp_path)
 
 def test_a_program_that_never_becomes_ready_fails_with_the_reason(driver, tmp_path):
     app = shell(tmp_path, "echo no database; exec sleep 1000", ReadinessCheck="false", StartTimeout=1)
-    assert failure_of(driver, app).endswith("within 1 s (false exited with status 1): no database")
+    assert failure_of(driver, app).endswith("within 1 s (false exited with status 1). Output: no database")
 
 
 def test_a_stop_does_not_wait_for_a_check_that_hangs(driver, tmp_path):

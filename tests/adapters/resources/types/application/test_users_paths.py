@@ -121,7 +121,7 @@ def test_the_preflight_check_finds_where_the_user_cannot_write(top, monkeypatch,
     problems = node_problems(values, [["/bin/true"]])
 
     assert len(problems) == bool(refused)
-    assert all(f"{USER} cannot write to {top}/{refused} on" in problem for problem in problems)
+    assert all(f"{USER} cannot write to {top}/{refused}. " in problem for problem in problems)
     assert sorted(top.rglob("*")) == before
 
 

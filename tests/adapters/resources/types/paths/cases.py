@@ -93,7 +93,7 @@ def replicated(site, replica_type, primary_type, **values):
     replica = resource(site, replica_type, Folder=f"{site.disk}/home/db", Password=PASSWORD, **values)
     identity = ServerIdentity(service=replica.name, hosts=(FIRST,), peers_have_certificates=True)
     replica = replace(replica, group="replicas", group_name="replicas", base_name=replica.name, copies=1)
-    replica = replace(replica, providers=(identity.entry(),))
+    replica = replace(replica, server_identity=identity)
     return [replica, resource(site, primary_type, upon=[replica], Of=replica.name, Initialize=1)]
 
 
