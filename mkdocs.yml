@@ -213,6 +213,7 @@ nav:
       - decisions/change-of-quorum.md
       - decisions/migrations.md
       - decisions/facts.md
+      - decisions/outages.md
       - decisions/alerts.md
       - decisions/groups.md
       - decisions/primary-election.md

@@ -32,6 +32,9 @@ from tests.simulation.run import (
 from tests.simulation.shrink import shrink
 
 TRACE_LINES_SHOWN = 110
+OUTAGES_PER_SCENARIO_MIN = 2
+COUNTED_SCENARIOS_MIN = 20
+"""A sweep of at least this many scenarios fails if it has judged too few outages."""
 
 
 def main() -> int:
@@ -160,7 +163,9 @@ def _sweep(arguments: argparse.Namespace) -> int:
     print(", ".join(f"{count} {what}" for what, count in sorted(totals.items())))
     for failure in failures[:1]:
         _print_failure(failure)
-    return 1 if failures or not finished else 0
+    needed = OUTAGES_PER_SCENARIO_MIN * (finished - len(failures)) if finished >= COUNTED_SCENARIOS_MIN else 0
+    print(f"{totals['outages']} true outages were compared with the recorded ones; at least {needed} are required")
+    return 1 if failures or not finished or totals["outages"] < needed else 0
 
 
 def _results(seeds: Iterator[int], arguments: argparse.Namespace, until_s: float) -> Iterator[RunResult]:

@@ -104,8 +104,6 @@ class OutageChecker:
             if machine.suspended:
                 self._pauses[machine.id].append(sample)
                 continue
-            if machine.id in self._pauses:
-                self._pause_ended(machine.id)
             for monitor in machine.monitors.values():
                 if monitor.dead or machine.excused:
                     sample.unknown |= monitor.running.keys()
@@ -113,9 +111,11 @@ class OutageChecker:
                     sample.serving |= monitor.online() - monitor._broken - monitor._undoing
                     sample.unknown |= monitor._undoing
 
-    def _pause_ended(self, node: NodeId) -> None:
-        """Level 4 has no report for a pause within the lease."""
-        pause, world = self._pauses.pop(node), self._world
+    def pause_ends(self, node: NodeId) -> None:
+        """Note whether a pause was long enough to be measured. Level 4 has no report for one within the lease."""
+        pause, world = self._pauses.pop(node, None), self._world
+        if not pause:
+            return
         timing = max((sample.config.timing for sample in (pause[0], pause[-1])), key=lambda timing: timing.lease_ms)
         shortest_ms = PAUSE_MS_MIN + timing.heartbeat_interval_ms if world.level >= SERVING_LEVEL else timing.lease_ms
         if pause[-1].at_ms - pause[0].at_ms <= shortest_ms:
@@ -123,6 +123,7 @@ class OutageChecker:
 
     def service_ends(self, machine: Machine) -> None:
         """Note the time before the end of a service in which faults have kept its reports from the log."""
+        self.pause_ends(machine.id)
         from_ms = self._reported_ms.get(machine.id, 0) - WIDTH_MS
         until_ms = WALL_START_MS + self._world.now_ms
         unreported = takewhile(
@@ -156,11 +157,12 @@ class OutageChecker:
         A group is neither during a request that changes what is wanted, or while resources start for the first time.
         """
         truths: dict[GroupId, list[tuple[int, bool]]] = defaultdict(list)
-        served: dict[GroupId, set[ResourceId]] = defaultdict(set)
+        served: dict[GroupId, set[ResourceId]] = {}
         config, wanted_by_group, previous_ms = None, {}, 0
         for sample in self._samples:
             if sample.config is not config:
                 config, wanted_by_group = sample.config, _wanted_by_group(sample.config)
+                served = {group: served.get(group, set()) for group in wanted_by_group}
             for group, wanted in wanted_by_group.items():
                 requests = self._requests.get(group, ())
                 changing = {

@@ -638,6 +638,7 @@ class World:
         if not machine.suspended:
             return
         self.trace(machine.id, "the machine resumes")
+        self.outages.pause_ends(machine.id)
         machine.suspended = False
         # Resources unavoidably keep running until the monitors' timers have fired and terminated them.
         machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()

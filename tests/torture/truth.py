@@ -129,7 +129,7 @@ def check_history(
             spans = ((start if each["at_least"] else each["began_ms"], each["ended_ms"]) for each in known)
             if end - start - sum(max(0, min(end, b) - max(start, a)) for a, b in spans) > delay_ms:
                 found.append(f"{name} did not run from {start} to {end} ms")
-        for outage in (each for each in known if not each["planned"]):
+        for outage in known:
             start, end = outage["began_ms"] + outage["uncertainty_ms"], outage["ended_ms"]
             inside = written[bisect_left(written, start) : bisect_left(written, end)]
             if sum(b - a for a, b in itertools.pairwise(inside) if b - a <= 500) > delay_ms:

@@ -145,15 +145,16 @@ def _narrowed(
         return outage  # It has served since.
     if not outage.recovered and outage.ended_ms is not None and report.began_ms >= outage.ended_ms:
         return replace(outage, withdrawn=True)
+    observed = outage.cause.because
     outage = replace(outage, cause=outage.cause.with_fields(reported=report.because))
-    if is_estimate and (_is_measured(outage.cause) or Withdrew.occurs_in(outage.cause.because)):
+    if is_estimate and (_is_measured(observed) or Withdrew.occurs_in(observed)):
         # A disk that fails keeps an old sign of life, which therefore proves only that the node had served until then.
         return replace(outage, earliest_ms=min(max(outage.earliest_ms, from_ms), outage.began_ms))
     latest_ms = min(outage.latest_ms, max(until_ms, served_from_ms))
-    is_known = outage.began_ms < until_ms and (_is_measured(outage.cause) or outage.began_ms >= from_ms)
+    is_known = outage.began_ms < until_ms and (_is_measured(observed) or outage.began_ms >= from_ms)
     began_ms = outage.began_ms if is_known else min(max(report.began_ms, served_from_ms), latest_ms)
     earliest_ms = min(max(outage.earliest_ms, from_ms) if outage.earliest_ms <= report.began_ms else from_ms, began_ms)
-    planned = report.planned and not outage.cause.because
+    planned = report.planned and not observed
     return replace(outage, earliest_ms=earliest_ms, began_ms=began_ms, latest_ms=latest_ms, planned=planned)
 
 

@@ -105,7 +105,7 @@ def _record_groups(recording: Recording, evidence: Mapping[GroupId, Evidence], l
             for group in after.groups_owned_by(node):
                 gaps.record_network(recording, group, cut_offs)
     for key, deleted in recording.deleted.items() if lost else ():
-        if deleted.owner in lost and key not in after.groups:
+        if deleted.owner is not None and deleted.owner in lost and key not in after.groups:
             confirmed_ms = recording.confirmed_ms(deleted.owner)
             losses.record_earlier_loss(recording.known_group(key), lost[deleted.owner], confirmed_ms)
     for key in parents:
@@ -129,6 +129,7 @@ def _record_deletion(recording: Recording, group: Group) -> None:
     recording.note_change(group, "in-service" if editor.in_service else "offline", "absent", at_ms)
     if editor.in_service:
         editor.leave_service(at_ms)
+    editor.track = replace(editor.track, wanted_ms=0, requested_ms=0)  # The id may be used again.
     deleted = DeletedGroup(name=group.name, parent=group.instance_of or "", owner=group.owned, deleted_ms=at_ms)
     recording.deleted = dict([*recording.deleted.items(), (group.id, deleted)][-DELETIONS_MAX:])
 
@@ -136,7 +137,7 @@ def _record_deletion(recording: Recording, group: Group) -> None:
 def _left_service_ms(recording: Recording, name: str) -> int | None:
     """Return when the latest deleted group of this name left service, if that was part of its deletion."""
     for key, deleted in reversed([*recording.deleted.items()]):
-        if deleted.name == name and not deleted.parent and key not in recording.after.groups:
+        if deleted.name == name and not deleted.parent:
             periods = recording.known_group(key).track.periods
             left_ms = periods[-1][1] if periods else None
             return left_ms if left_ms is not None and deleted.deleted_ms - left_ms < _DELETION_MS else None
