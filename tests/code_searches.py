@@ -214,8 +214,9 @@ class Codes:
             sinks = set()
         if receiver not in ("", "self", *self._imports[scope.path]):  # The name of a method says little.
             sinks = {sink for sink in sinks if sink.keyword in CODE_PARAMETERS or not sink.path}
-        if not sinks and any(keyword.arg == "code" for keyword in call.keywords) and (kind := self._kind(scope.path)):
-            return {Sink(kind, scope.path, None, "code")}
+        if not sinks and any(keyword.arg == "code" for keyword in call.keywords):
+            kind = self._kind(f"{scope.path}:{name}")
+            return {Sink(kind, scope.path, None, "code")} if kind else set()
         return sinks
 
     def _examine(self, call: ast.Call, scope: Scope) -> None:

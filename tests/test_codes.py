@@ -23,6 +23,7 @@ KINDS = {
     # Their parameter "code" is a number, a Python object, or the code of another program.
     **dict.fromkeys(("nlb/protocol/", "monitor/calls/", "types/script/l", "model/facts/", "web_server.py")),
     **dict.fromkeys(("ec2.py:api_error", "channels/mail.py", ":resource_control")),
+    ":AlertKey": None,  # Its own codes only group problems, and are not shown.
     "security/risks.py:risks_report": "error",
     **dict.fromkeys(("security/risks.py", "hooks/results.py:risk", "groups/impact/", "groups/patching/"), "risk"),
     **dict.fromkeys(("hooks/results.py:warning", "hooks/results.py:ResourceProblem", "model/problems.py"), "problem"),
@@ -52,7 +53,7 @@ COMPOSED = {
     "restore-test-{}": ("failed", "skipped"),
     "{}-in-use": ("name", *(kind.replace(" ", "-") for kind in ClaimKind)),
     "{}-failed": ("create", "forcecleanup", "join", "launch", "recover", "trial"),
-    "alert.{}": ("", "firing", "occurred", "resolved"),
+    "alert.{}": ("firing", "occurred", "resolved"),
     "audit.{}": (),
     "operation.{}": ("started", "cancelling", "succeeded", "failed", "cancelled", "rolled_back", "dismissed"),
     "resource.{}": ("online", "offline"),

@@ -65,7 +65,9 @@ def test_every_pattern_has_a_code() -> None:
 def test_every_event_of_the_core_has_a_meaning_and_its_number() -> None:
     source = "".join(path.read_text() for path in EVENT_SOURCES)
     names = set(re.findall(r'"([a-z]+\.[a-z_-]+)",', source))
-    names |= {".".join(code.split(".")[:2]) for code in declared_facts() if "." in code}
+    # A load-balancing host writes its facts to the service log, and not to the event history.
+    events = (code for code in declared_facts() if "." in code and not code.startswith("nlb."))
+    names |= {".".join(code.split(".")[:2]) for code in events}
     numbers = {int(number) for number in re.findall(r"(?<!maxsize=)\b1[0-6]\d\d\b(?=[,)]| if| else)", source)}
 
     assert {"group.moved", "node.down"} <= names

@@ -13,6 +13,7 @@ ALL: Final = {
         " report the traceback."
     ),
     "admin.refused": "A caller's role did not permit a request.",
+    "alerts.failed": "A bug keeps the node from deciding on alerts. Please report the traceback.",
     "balancer.note": "A load-balancing host reports an event, such as a convergence.",
     "balancer.refused": "A load-balancing host has refused its configuration.",
     "balancer.report_failed": "The warning of a load-balancing host could not be stored, and is sent again.",

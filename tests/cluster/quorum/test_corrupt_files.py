@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import time
 from collections.abc import Iterator
@@ -112,6 +113,10 @@ def test_a_node_with_a_damaged_journal_must_rejoin(cluster: Cluster) -> None:
         assert names_rejoin_steps(output, node)
         update(cluster, "MEANWHILE", on=cluster.lab[1])
         evict_and_rejoin(cluster, node)
+
+    events = node.cluster("events", "list", "--kind", "cluster.formed", "--output", "json")
+    assert ["cluster.formed"] == [event["name"] for event in json.loads(events.stdout)["events"]]
+    assert "missing" not in json.loads(events.stdout)
 
 
 def test_a_node_with_a_missing_journal_refuses_to_start(cluster: Cluster) -> None:
