@@ -105,7 +105,7 @@ REPLICATED = (
 """Rows of names, their bound, and how they shrink."""
 
 DATABASE = (
-    ("applied cluster", "one row", "it is overwritten"),
+    ("applied cluster outages_recorded", "one row", "it is overwritten"),
     (
         "nodes groups preferred_owners resources dependencies possible_owners tokens fence_devices networks"
         " requests checkpoints later_fields",
@@ -113,7 +113,8 @@ DATABASE = (
         "with the replicated state",
     ),
     ("events event_details event_facts", "EVENTS_MAX", "the oldest go"),
-    ("outage_events", "OBJECT_EVENTS_MAX for each object, and RETENTION_MS", "the oldest go when events move here"),
+    ("outages service_changes", "SUBJECT_ROWS_MAX for each group and node, and for all deleted ones", "the oldest go"),
+    ("outage_gaps", "GAPS_MAX, and one for each group and node", "they are filled, or the oldest are merged"),
 )
 
 PATHS = (

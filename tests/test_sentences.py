@@ -1,6 +1,6 @@
 """Code acts on codes and fields, never on a sentence that the product wrote.
 
-Facts that a released format holds only as text are read in ``clussvc.model.sentences``, and their wording must stay.
+Only ``clussvc.migrations`` reads the sentences of earlier releases.
 """
 
 from __future__ import annotations
@@ -15,10 +15,7 @@ from tests.sentence_searches import Sources
 pytestmark = syntax_trees.shares_trees
 
 ROOT = Path(__file__).resolve().parent.parent
-READERS = (
-    "clussvc/migrations/",
-    "clussvc/model/sentences/",
-)
+READERS = ("clussvc/migrations/",)
 """The modules that may read sentences."""
 IMPORTERS = "cluster_cli/importers/"
 """They read the configuration of other products, and quote it in their messages."""

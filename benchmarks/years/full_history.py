@@ -3,8 +3,8 @@
 A cluster of one node runs the groups APP and BUSY. It is restarted with three databases in turn, so that a change of
 load affects all alike. One has only the cluster's own events. The others have received 120,000 events over 400 days,
 among them 120 failures of APP. The rest are changes of a private property in one, and failures and restarts of BUSY in
-the other. Processor time is that of the command and the service together. A start lasts until the node answers that it
-is up.
+the other, each with its outage. Processor time is that of the command and the service together.
+A start lasts until the node answers that it is up.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ from benchmarks.startup import CLUSTER, time_once
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.outages import ResourceLost
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
+from clussvc.model.outages.outage import Outage
+from clussvc.model.outages.table import EntryOutages
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
 from clussvc.state.object_values import PRIVATE
@@ -73,6 +76,27 @@ def _records(node: str, history: str, batch: int) -> Iterator[Record]:
         )
 
 
+def _outages(entries: list[HistoryEntry]) -> Iterator[Outage]:
+    """Yield an outage of one second for each failure."""
+    for entry in entries:
+        record = entry.record
+        if record.name == "resource.failed":
+            group = record.object.split()[0]
+            yield Outage(
+                id=str(entry.cursor),
+                kind="group",
+                subject=group,
+                name=group,
+                node=record.node,
+                cause=ResourceLost(resource=record.object, node=record.node, detail="it exited"),
+                planned=False,
+                earliest_ms=entry.at_ms,
+                began_ms=entry.at_ms,
+                latest_ms=entry.at_ms,
+                ended_ms=entry.at_ms + 1_000,
+            )
+
+
 def write_history(path: Path, history: str) -> None:
     """Write a database whose events end an hour ago."""
     online = {"type": "Generic Application", "state": ResourceState.ONLINE, "persistent_state": True}
@@ -89,7 +113,7 @@ def write_history(path: Path, history: str) -> None:
                 HistoryEntry(cursor=batch * BATCH_EVENTS + second, at_ms=at_ms + 1_000 * second, record=record)
                 for second, record in enumerate(_records("NODE1", history, batch))
             ]
-            store.save(batch, config, entries)
+            store.save(batch, config, entries, [EntryOutages(index=batch, at_ms=at_ms, outages=(*_outages(entries),))])
 
 
 def install(node: Node, history: Path) -> None:
@@ -101,7 +125,11 @@ def install(node: Node, history: Path) -> None:
     assert stored
     shutil.copyfile(history, path)
     with closing(SqliteConfigStore(path)) as store:
-        store.save(*stored, events)
+        with store.writing() as connection:
+            for group in stored[1].groups.values():
+                rename = "UPDATE outages SET subject = ?1, value = json_set(value, '$.subject', ?1) WHERE subject = ?2"
+                connection.exec_driver_sql(rename, (group.id, group.name))
+        store.save(*stored, events, [])
 
 
 def create(node: Node) -> None:

@@ -27,7 +27,7 @@ class Store:
 
 
 STORES: Final = (
-    Store("Event history", r"/cluster\.db", "100,000 events, and the outage history"),
+    Store("Event history", r"/cluster\.db", "100,000 events, and the outage table"),
     Store("Raft log", r"^/var/lib/clussvc/log/", "compacted by 64 MiB"),
     Store("Service log", r"/service\.log", "16 MiB"),
     Store("Resources' logs", r"/resource-logs/", "256 MiB, 30 days"),

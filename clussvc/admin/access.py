@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # Small helper processes import ports too, and should not hav
     from clussvc.model.ids import NodeId, RequestId, ResourceId
     from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.objects.fence_devices import FenceDevice
+    from clussvc.model.outages.table import OutageQuery, OutageTable
     from clussvc.model.ports.fence_agents import AgentMetadata
     from clussvc.model.quorum import Quorum
     from clussvc.model.reports import Report
@@ -55,6 +56,9 @@ class ClusterAccess(Protocol):
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Return the events after a cursor. If there are none yet, wait up to ``wait_ms`` for the first."""
+
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Return a part of this node's outage table."""
 
     def redactor(self) -> Redactor:
         """Return the redactor that removes the cluster's current and former secrets from text."""

@@ -140,6 +140,7 @@ _ALLOWED_METHODS: Final = (
     "type_faults",
     "certificate_ends",
     "history",
+    "outages",
 )
 
 

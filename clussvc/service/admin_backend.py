@@ -118,6 +118,7 @@ class AdminBackend:
         self.execute = self._refuse_change if read_only_switch else runtime.execute
         self.wait_for_index = runtime.wait_for_index
         self.history = runtime.history
+        self.outages = runtime.outages
         self.redactor = runtime.redactor
         self.stop_service = runtime.stop_service
 

@@ -32,13 +32,14 @@ from clussvc.core.events import (
     coalesce_reports,
 )
 from clussvc.core.node import NodeCore
-from clussvc.diagnostics.history.states import gap_entries
+from clussvc.diagnostics.history.coverage import gap_entry
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.texts import with_texts
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.outages.retention import Retained
+from clussvc.model.outages.table import EntryOutages, OutageQuery, OutageTable, masked_author, masked_table
 from clussvc.model.ports.storage import ConfigStore
 from clussvc.model.records import (
     EVERYTHING,
@@ -204,29 +205,37 @@ class HistoryWriter:
         store: ConfigStore,
         fail: Callable[[str], None],
         redact: Callable[[HistoryEntry], HistoryEntry] = lambda entry: entry,
+        redact_text: Callable[[str], str] = lambda text: text,
     ) -> None:
         self._redact = redact
+        self._redact_text = redact_text
         self._store = store
         self._fail = fail
         self._changed = threading.Condition()
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
+        self._outages: deque[EntryOutages] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._closing = self._awaits_space = False
         self._yield_until_s = self._gathered_s = 0.0
         self._readers = 0
-        self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
+        self._last_cursor = store.last_cursor()
+        self._saved_index = self._added_index = self._wanted_index = -1
+        """The last log entries with events or outages that are saved, queued, and needed by a reader."""
         self._thread = threading.Thread(target=self._run, name="store", daemon=True)
         self._thread.start()
 
-    def add(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
-        """Queue a configuration and its history entries for writing."""
+    def add(self, index: int, config: Config, entries: list[HistoryEntry], outages: EntryOutages | None = None) -> None:
+        """Queue a configuration, its history entries and its outages for writing."""
         with self._changed:
             if self._pending is None:
                 self._gathered_s = time.monotonic() + GATHER_S
                 self._changed.notify_all()
             self._pending = (index, config)
             self._entries.extend(entries)
-            self._added_cursor = entries[-1].cursor if entries else self._added_cursor
+            if outages is not None:
+                self._outages.append(outages)
+            if entries or outages is not None:
+                self._added_index = index
 
     def yield_to_core(self) -> None:
         """Postpone saving, because the core needs the interpreter to keep its lease."""
@@ -235,17 +244,20 @@ class HistoryWriter:
     def catch_up(self) -> None:
         """Wait until everything added so far is readable, so that the author of a change finds it in the history."""
         with self._changed:
-            self._wanted_cursor = self._added_cursor
+            wanted = self._wanted_index = self._added_index
             self._changed.notify_all()
         if not self._awaits_space:
-            self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
+            self._wait_for(lambda: self._saved_index >= wanted, CATCH_UP_MS)
 
     def wait(self, *, after: int, wait_ms: int) -> None:
         """Wait until an entry newer than ``after`` is written, or the timeout expires."""
+        self._wait_for(lambda: self._last_cursor > after, wait_ms)
+
+    def _wait_for(self, is_saved: Callable[[], bool], wait_ms: int) -> None:
         with self._changed:
             self._readers += 1
             self._changed.notify_all()
-            self._changed.wait_for(lambda: self._last_cursor > after or self._closing, wait_ms / 1000)
+            self._changed.wait_for(lambda: is_saved() or self._closing, wait_ms / 1000)
             self._readers -= 1
 
     def close(self) -> None:
@@ -266,37 +278,44 @@ class HistoryWriter:
                 self._changed.wait_for(lambda: self._readers or self._closing, gather_s)
                 self._wait_while_yielding()
                 (index, config), entries = self._pending, list(self._entries)
+                outages = list(self._outages)
                 self._pending = None
                 self._entries.clear()
+                self._outages.clear()
             started_s = time.thread_time()
             try:
-                self._save(index, config, [*map(self._redact, entries)])
+                self._save(index, config, [*map(self._redact, entries)], [*map(self._redact_outages, outages)])
             except Exception as error:  # noqa: BLE001 -- the node must not continue without its database
                 self._fail(f"the configuration database cannot be written: {error}")
                 return
             burst_until_s = time.monotonic() + SAVE_GAP_S_MAX if len(entries) >= BURST_RECORDS else 0.0
             with self._changed:
+                self._saved_index = index
                 if entries:
                     self._last_cursor = max(self._last_cursor, entries[-1].cursor)
                 self._changed.notify_all()
                 gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - started_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
 
+    def _redact_outages(self, entry: EntryOutages) -> EntryOutages:
+        entry = with_texts(entry, lambda text, _: self._redact_text(text))
+        return replace(entry, author=masked_author(entry.author, self._redact_text))
+
     def _wait_while_yielding(self) -> None:
         """Wait while yielding to the core, unless a reader needs the pending entries. The caller must hold the lock."""
         latest_s = time.monotonic() + YIELD_S_MAX
         while (left_s := min(self._yield_until_s, latest_s) - time.monotonic()) > 0:
-            if self._changed.wait_for(lambda: self._closing or self._wanted_cursor > self._last_cursor, left_s):
+            if self._changed.wait_for(lambda: self._closing or self._wanted_index > self._saved_index, left_s):
                 return
 
-    def _save(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
+    def _save(self, index: int, config: Config, entries: list[HistoryEntry], outages: list[EntryOutages]) -> None:
         """Save, retrying after transient errors such as a busy file or a full disk. The replicated log has everything
         anyway.
         """
         attempts = itertools.count(1)
         while True:
             try:
-                self._store.save(index, config, entries)
+                self._store.save(index, config, entries, outages)
                 self._awaits_space = False
                 return
             except DatabaseFull as error:
@@ -338,7 +357,7 @@ class Runtime:
         self.secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
         if core.config is not None:
             self.secrets.update_config(core.config)
-        self._writer = HistoryWriter(store, die, self.secrets.entry)
+        self._writer = HistoryWriter(store, die, self.secrets.entry, lambda text: self.secrets.redactor.redact(text))
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._lines_due_ms = self._burst_until_ms = 0
@@ -467,7 +486,7 @@ class Runtime:
         self._pauses.follow(started_ms, has_deadline=self.core.has_fence_deadline)
         self._quorum_until_ms = self.core.quorum_until_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
-            self._handle_applied(event)
+            self._handle_applied(event, index)
         if actions or not more:
             self._publish_index(has_acted=not tick_follows)
         self._tracing.trace_turn(self.core.config, event, actions)
@@ -500,14 +519,19 @@ class Runtime:
         for _ in range(min(most, len(self._unlogged))):
             self._log_record(self.secrets.entry(self._unlogged.popleft()))
 
-    def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
+    def _handle_applied(self, event: Committed | ConfigInstalled, previous_index: int) -> None:
         self.secrets.update_config(event.config)
         if isinstance(event, Committed):
             entries = history_entries(event.index, event.proposal.at_ms, event.records)
             self._unlogged += entries
+            outages = _outages_of(event)
         else:
-            entries = gap_entries(event.index, event.config, self.clock.wall_ms())
-        self._writer.add(event.index, event.config, entries)
+            now_ms = self.clock.wall_ms()
+            entries = [gap_entry(event.index, event.config, now_ms)]
+            outages = EntryOutages(
+                index=event.index, at_ms=now_ms, outages=event.config.outages.open, missed_after=previous_index
+            )
+        self._writer.add(event.index, event.config, entries, outages)
         self._on_applied(event)
 
     def _stop(self, action: StopService) -> None:
@@ -618,10 +642,17 @@ class Runtime:
         if not found and wait_ms > 0:
             self._writer.wait(after=after, wait_ms=wait_ms)
             found = self._store.history(after=after, limit=limit, only=only)
-        if not found or (isinstance(only, Retained) and not only.is_quoted):
+        if not found:
             return found
         self.secrets.learn_from_history()
         return [*map(self.secrets.entry, found)]
+
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Read the outage table; see ``ClusterAccess.outages``."""
+        self.wait_for_index(self.applied_index, CATCH_UP_MS)
+        self._writer.catch_up()
+        table = self._store.outages(query)
+        return masked_table(table, self.redactor().redact) if query.with_texts else table
 
     def redactor(self) -> Redactor:
         """Return the redactor for all secrets that this node knows."""
@@ -642,6 +673,19 @@ class Runtime:
     def stop_service(self) -> None:
         """Begin a clean stop."""
         self.inbox.put(StopRequested())
+
+
+def _outages_of(event: Committed) -> EntryOutages | None:
+    if not (event.outages or event.service_changes):
+        return None
+    proposal = event.proposal
+    return EntryOutages(
+        index=event.index,
+        at_ms=proposal.at_ms,
+        outages=event.outages,
+        changes=event.service_changes,
+        author=proposal.author,
+    )
 
 
 def _is_command(event: Event) -> bool:

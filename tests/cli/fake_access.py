@@ -84,6 +84,7 @@ from clussvc.state.updates import (
     Update,
 )
 from clussvc.system.storage.disk_names import DiskNames
+from tests.adapters.consensus.database.fake import MemoryOutages
 
 START_MS = 1_767_225_600_000
 """2026-01-01 00:00:00 UTC. Each log entry is one second later than the previous one."""
@@ -124,6 +125,7 @@ class FakeAccess:
         self._index = 0
         self._numbers = itertools.count(1)
         self._history: list[HistoryEntry] = []
+        self._outages = MemoryOutages()
         self._config: Config | None = None
         self._secrets = KnownSecrets(lambda only, limit: self.history(after=0, limit=limit, only=only))
         self._sessions = ConsoleSessions()
@@ -352,6 +354,9 @@ class FakeAccess:
             self._news.wait_for(found, timeout=wait_ms / 1000)
             return found()
 
+    def outages(self, query):
+        return self._outages.read(query)
+
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
         with self._news:
             return self._news.wait_for(lambda: self._index >= index, timeout=timeout_ms / 1000)
@@ -498,7 +503,7 @@ class FakeAccess:
 
     # --- the rest of the cluster --------------------------------------------------------------------------------------
 
-    def kill(self, name: str) -> None:
+    def kill(self, name: str, because: str = "its heartbeats stopped") -> None:
         """Declare a node down, as the other nodes would."""
         node = self.config().node_named(name)
         assert node is not None
@@ -506,7 +511,7 @@ class FakeAccess:
             node=node.id,
             incarnation=node.incarnation,
             voters_version=self.config().voters_version,
-            because="its heartbeats stopped",
+            because=because,
         )
         assert self._propose(down) is None
         self.settle()
@@ -642,6 +647,7 @@ class FakeAccess:
             )
             applied = apply(self._config, proposal)
             self._config = applied.config
+            self._outages.add(self._index, proposal, applied)
             for position, record in enumerate(applied.records):
                 cursor = self._index * 1_000 + position
                 self._history.append(HistoryEntry(cursor=cursor, at_ms=proposal.at_ms, record=record))

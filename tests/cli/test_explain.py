@@ -11,10 +11,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.history import recorded
+from clussvc.model.facts.nodes.down import HeartbeatTimeout
 from clussvc.model.facts.resources.details import RestartPending, StartFailed
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY
-from clussvc.model.records import Selection
 from clussvc.model.view import SuspensionView
 from clussvc.state.updates import (
     OnlineGroup,
@@ -32,7 +32,7 @@ __all__ = ["cluster"]
 
 
 @pytest.mark.parametrize("question", ["WEB /changes", "APP /changes", "/changes", "WEB /last"])
-def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster, question, monkeypatch):
+def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster, question):
     cluster(f"res OTHER /create /group:WEB {APPLICATION}", "group WEB /online", "res APP /priv CommandLine=/bin/false")
     cluster("res APP /prop Description=till", "res OTHER /prop Description=one", "group WEB /prop Description=two")
     assert "likely cause" not in cluster(f"explain {question}")
@@ -40,22 +40,10 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
     cluster.access.failing = {"APP"}
     cluster.access.hold = True
     cluster("res APP /online /wait:0", status=997 & 0xFF)
+    failure = ResourceFailure(resource=cluster.resource("APP").id, detail="online failed", count=1)
+    assert cluster.access.execute(ReportStates(node=NodeId(1), incarnation=1, lines=(), failures=(failure,))) is None
     cluster.access.hold = False
     cluster.access.settle()
-    history = cluster.access.history
-    (failure,) = history(after=0, limit=9, only=Selection(names=("group.failed",)))
-    record = replace(failure.record, name="resource.failed", kind="resource", object="APP", node="NODE1")
-
-    def with_failure(**arguments):
-        """Add the event that a real owner reports, which the fake cluster leaves out."""
-        found, only = history(**arguments), arguments.get("only", Selection())
-        if "APP" in only.objects and only.newest and not only.numbered:
-            found = sorted(
-                [*found, replace(failure, cursor=failure.cursor + 99, record=record)], key=lambda e: e.cursor
-            )
-        return found
-
-    monkeypatch.setattr(cluster.access, "history", with_failure)
 
     first, *others = (line for line in cluster(f"explain {question}").splitlines() if "Undo: " in line)
     assert re.search("APP failed to start after this change, which is the likely cause: .* CommandLine of APP", first)
@@ -76,20 +64,9 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
     assert "likely cause" not in cluster("explain WEB /changes")
 
 
-def test_a_node_failure_has_the_same_time_for_the_node_and_for_its_group(cluster, monkeypatch):
+def test_a_node_failure_has_the_same_time_for_the_node_and_for_its_group(cluster):
     cluster("group WEB /online:NODE2", *(f"group WEB /prop Description={each}" for each in range(8)))
-    cluster.access.kill("NODE2")
-    history = cluster.access.history
-
-    def with_silence(**arguments):
-        return [
-            replace(each, record=replace(each.record, because="no heartbeat for 6000 ms"))
-            if each.record.name == "node.down"
-            else each
-            for each in history(**arguments)
-        ]
-
-    monkeypatch.setattr(cluster.access, "history", with_silence)
+    cluster.access.kill("NODE2", HeartbeatTimeout(node="NODE2", silent_ms=6_000))
     of_group, of_node = (cluster(f"explain {name} /last").splitlines()[:2] for name in ("WEB", "NODE2"))
     assert of_group == of_node
     assert re.fullmatch(r"NODE2 was declared down at .*, 6\.0 s after its last sign of life\.", of_node[1])

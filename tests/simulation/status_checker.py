@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.outages import PowerLoss
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.objects.groups import Group
-from clussvc.model.outages.node import POWER_LOSS, OpenOutage
+from clussvc.model.outages.node import OpenOutage
 from clussvc.model.problems import Health
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.states import NodePhase, ResourceState
@@ -96,7 +97,7 @@ class StatusChecker:
         if outage is None and first_ms is not None:
             last_ms = max(first_ms, core._context.now_ms)
             began_ms = last_ms - (last_ms - first_ms) % UNCERTAINTY_MS
-            outage = OpenOutage(began_ms=began_ms, uncertainty_ms=UNCERTAINTY_MS, because=POWER_LOSS, crashed=True)
+            outage = OpenOutage(began_ms=began_ms, uncertainty_ms=UNCERTAINTY_MS, because=PowerLoss(), crashed=True)
         self.signs_of_life[machine.id] = outage
 
     def start(self) -> None:

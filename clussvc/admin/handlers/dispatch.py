@@ -239,8 +239,9 @@ def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Pl
     """Log a refusal for ``cluster explain /refusals``."""
     if structlog.is_configured():
         name = next((each for each in about if isinstance(each, str)), "")
-        message = f"{caller.who} tried to {describe_request(method, name)}: {report['message']}"
-        structlog.get_logger().info("admin.refused", method=method, message=message, **{USER_TEXT: True})
+        attempt = f"{caller.who} tried to {describe_request(method, name)}"
+        fields = {"message": f"{attempt}: {report['message']}", "attempt": attempt, "code": report["code"]}
+        structlog.get_logger().info("admin.refused", method=method, **fields, **{USER_TEXT: True})
 
 
 _signature_of = functools.cache(inspect.signature)

@@ -14,6 +14,7 @@ from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.admin.handlers.dispatch import answers
+from clussvc.admin.handlers.support.downtime import DowntimeReports
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
 from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_firewalls, with_hosts
 from clussvc.admin.roles import Role
@@ -39,7 +40,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.outages.retention import Retained
+from clussvc.model.outages.table import OutageQuery
 from clussvc.model.problems import Level, Problem
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
@@ -140,12 +141,7 @@ class InsightHandler(Handler):
         return node.up and is_current(self.access.view()) and not self._evidence.describe_contact(node)
 
     def _last_move_ms(self, name: str) -> int | None:
-        """Return the downtime of the group's last move that was planned and went well, if the history has one."""
-        for outage in reversed(self._evidence.recent_outages(self.group(name))):
-            moved = any(each.record.name == "group.moved" for each in outage.steps)
-            if moved and outage.planned and outage.ended_ms is not None:
-                return outage.ended_ms - outage.began_ms
-        return None
+        return self._downtime.last_move_ms(self.group(name))
 
     def _shutdown_sentences(self, node: Node) -> list[str]:
         # The simulation would count on the vote and the capacity of a node that is unreachable but not yet down.
@@ -196,7 +192,7 @@ class InsightHandler(Handler):
         if isinstance(target, Network):
             return [("", list(describe_network(self.config, target, wall_ms())))]
         if isinstance(target, Node):
-            history, problems = self._evidence.explain_node(target.name, 0), present.describe_node(found, target)
+            history, problems = self._evidence.explain_node(target, 0), present.describe_node(found, target)
             if self._is_known_to_be_up(target):
                 return [("", self._shutdown_sentences(target)), *problems, ("History:", history)]
             return [("", [*self._evidence.describe_contact(target), *history]), *problems]
@@ -221,7 +217,7 @@ class InsightHandler(Handler):
             return [("", self._last(Selection(objects=(target.name,), until_ms=at_ms)))]
         if isinstance(target, Node):
             contact = [] if at_ms else evidence.describe_contact(target)
-            return [("", [*contact, *evidence.explain_node(target.name, at_ms)])]
+            return [("", [*contact, *evidence.explain_node(target, at_ms)])]
         group = target if isinstance(target, Group) else config.groups[target.group]
         instances = config.instances_of(group.id)[:SHOWN_MAX] or [group]
         return [part for instance in instances for part in evidence.explain_group(instance, at_ms)]
@@ -322,10 +318,13 @@ class InsightHandler(Handler):
     def diagnose(self, since_ms: int = 0) -> list[FindingRow]:
         since_ms = since_ms or wall_ms() - 7 * DAY_MS
         # Each kind of event has its own limit, so that a frequent one hides no other.
-        kinds = (Retained(names=(name,), since_ms=since_ms) for name in patterns.KNOWN_PATTERNS)
+        kinds = (Selection(names=(name,), since_ms=since_ms) for name in patterns.KNOWN_PATTERNS)
         history = sorted((entry for only in kinds for entry in self._evidence.newest(only)), key=lambda e: e.cursor)
         lines = (line for log in self._evidence.logs(since_ms, wall_ms()).values() for line in log)
-        problems, view = list(patterns.diagnose(history, lines)), self.access.view()
+        farms = tuple(group.id for group in self.config.parallel_groups)
+        rows = self.access.outages(OutageQuery(subjects=farms, since_ms=since_ms)).rows if farms else ()
+        problems = list(patterns.diagnose(history, lines, (row.outage for row in rows)))
+        view = self.access.view()
         if view.network_fault and not view.holds_quorum:
             lasting = [
                 problem for problem in assess(self.access, self.config, view).problems if problem.code == "no-quorum"
@@ -335,7 +334,7 @@ class InsightHandler(Handler):
 
     @answers(api.insight.outages)
     def outages(self, since_ms: int = 0) -> list[Outages]:
-        return [*map(encoded, self._evidence.timeline(since_ms))]
+        return [*map(encoded, self._downtime.timeline(since_ms))]
 
     @answers(api.insight.incidents)
     def incidents(self, since_ms: int = 0, until_ms: int = 0) -> IncidentReport:
@@ -344,7 +343,7 @@ class InsightHandler(Handler):
         since_ms = since_ms or max(0, until_ms - DAY_MS)
         if not 0 <= since_ms < until_ms:
             raise BadArgument("The period must begin in the past, and before its end.")
-        return self._evidence.incidents(since_ms, until_ms)
+        return self._downtime.incidents(since_ms, until_ms)
 
     @answers(api.insight.availability)
     def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
@@ -359,23 +358,17 @@ class InsightHandler(Handler):
             groups = [chosen, *config.instances_of(chosen.id)]
         else:
             groups = [known for known in config.groups.values() if known.instance_of is None]
-        result = EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
+        result = DowntimeReports(self.access, now_ms).availability(groups, since_ms, until_ms)
         if not group:
             empty = {known.name for known in groups if not any(config.resources_of(known.id))}
             result["groups"] = [
                 row for row in result["groups"] if row["name"] not in empty or row["percent"] is not None
             ]
-            deleted = [entry.record.object for entry in self._deleted_groups(since_ms)]
+            deleted = [change.name for change in self._downtime.deletions(since_ms)]
             if deleted:
                 more = " and others" if deleted[SHOWN_MAX:] else ""
                 result["notes"].append(f"Deleted groups are not reported: {', '.join(deleted[:SHOWN_MAX])}{more}.")
         return result
-
-    def _deleted_groups(self, since_ms: int = 0, name: str = "") -> list[HistoryEntry]:
-        """Return the last deletion of each group that no longer exists, among the newest deletions."""
-        only = Retained(names=("group.deleted",), since_ms=since_ms, object=name, needs_changes=False)
-        latest = {entry.record.object: entry for entry in self._evidence.newest(only, 1)}
-        return [entry for group, entry in latest.items() if self.config.group_named(group) is None]
 
     @contextlib.contextmanager
     def _explaining_deletion(self, name: str) -> Iterator[None]:
@@ -383,13 +376,13 @@ class InsightHandler(Handler):
         try:
             yield
         except Refused as refusal:
-            deletions = self._deleted_groups(name=name)
+            deletions = [change for change in self._downtime.deletions(0) if change.name.casefold() == name.casefold()]
             if not deletions or refusal.report.code != reports.group_not_found(name).code:
                 raise
             message = Message(
                 "Group {name} was deleted at {time}, and deleted groups are not reported. "
                 "'cluster events list' shows the remaining events.",
-                name=deletions[-1].record.object,
+                name=deletions[-1].name,
                 time=format_time(deletions[-1].at_ms),
             )
             raise Refused(replace(refusal.report, message=message)) from None
@@ -438,6 +431,10 @@ class InsightHandler(Handler):
     @property
     def _evidence(self) -> EvidenceCollector:
         return EvidenceCollector(self.access, wall_ms())
+
+    @property
+    def _downtime(self) -> DowntimeReports:
+        return DowntimeReports(self.access, wall_ms())
 
 
 def _period_problem(since_ms: int, until_ms: int, now_ms: int) -> str:

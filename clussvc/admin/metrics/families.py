@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from prometheus_client.core import Metric
 
 from clussvc import __version__
+from clussvc.admin.metrics.availability import availability_families
 from clussvc.admin.metrics.builder import FamilyBuilder
 from clussvc.admin.metrics.connections import connection_families
 from clussvc.admin.metrics.event_counts import EventCounts
@@ -35,6 +36,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
+from clussvc.model.outages.availability import GroupAvailability
 from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import Sample
 from clussvc.model.sites import site_of
@@ -58,6 +60,7 @@ class MetricsInput:
     tally: EventCounts
     packages: Packages
     balancers: HostStatuses = field(default_factory=dict)
+    availability: Sequence[GroupAvailability] = ()
     connections: Sequence[ConnectionCounts] = ()
     published: Mapping[ResourceId, Sequence[Sample]] = field(default_factory=dict)
 
@@ -76,6 +79,7 @@ def _built_in(data: MetricsInput) -> Iterator[Metric]:
     yield from _own(data)
     yield from _nodes(data)
     yield from _groups(data)
+    yield from availability_families(FamilyBuilder(data.config.name), data.availability)
     yield from _resources(data)
     yield from health_families(data.assessment)
     yield from replication_families(data.assessment, known=can_act(data.view))

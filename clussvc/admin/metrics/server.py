@@ -22,6 +22,7 @@ from prometheus_client import generate_latest
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.metrics import health
+from clussvc.admin.metrics.availability import AvailabilityCache
 from clussvc.admin.metrics.event_counts import EventCounts
 from clussvc.admin.metrics.families import MetricsInput, families
 from clussvc.admin.metrics.nlb import local_host_statuses
@@ -129,6 +130,7 @@ class _MetricsSource:
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
         self._tally = EventCounts(access)
+        self._availability = AvailabilityCache(access)
         self._outlook = ResilienceCache(time.monotonic)
 
     def text(self) -> str:
@@ -144,6 +146,7 @@ class _MetricsSource:
             certificates=self._access.certificate_ends(),
             losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
+            availability=self._availability.figures(time.time_ns() // 1_000_000) if can_act else (),
             packages=self._access.packages(),
             connections=self._access.connection_counts(),
             published=self._access.published_metrics() if can_act else {},

@@ -45,7 +45,9 @@ def assess_with_history(
     access: ClusterAccess, config: Config, group: Group | None = None, probes: Probes = NO_PROBES
 ) -> Assessment:
     """Assess the cluster now, with replicas' figures and the history of the first problems or of one group."""
-    history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
+    history = RecordedHistory(
+        config, lambda only, limit: access.history(after=0, limit=limit, only=only), group, access.outages
+    )
     figures = access.figures(nodes) if (nodes := reporting_nodes(config, group)) else {}
     reports = database_reports(access.packages())
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures, probes, reports)

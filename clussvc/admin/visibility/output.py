@@ -11,10 +11,11 @@ from typing import Any, Final
 from clussvc.admin.views.stored_output import TextRewriter, without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
 from clussvc.model.config import Config
+from clussvc.model.facts.outages import ClientsCutOff, NodeLost
 from clussvc.model.facts.replicas.statuses import IsPrimary
 from clussvc.model.facts.texts import with_texts
 from clussvc.model.operations import FINISHED_KEPT, RUNNING_MAX, Operation
-from clussvc.model.outages.retention import Retained
+from clussvc.model.outages.table import OutageQuery, OutageRow, OutageTable
 from clussvc.model.patching.runs import patch_runs
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.security.quoted_output import (
@@ -57,9 +58,13 @@ class AccessWithoutOutput(LimitedAccess):
         return view_without_output(self.whole.view())
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Return events without quoted output. A reader that shows no text gets the same figures as for any role."""
-        entries = self.whole.history(after=after, limit=limit, wait_ms=wait_ms, only=only)
-        return entries if isinstance(only, Retained) and not only.is_quoted else self.visible_events(entries)
+        """Return events without quoted output."""
+        return self.visible_events(self.whole.history(after=after, limit=limit, wait_ms=wait_ms, only=only))
+
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Return a part of the outage table without quoted output."""
+        table = self.whole.outages(query)
+        return replace(table, rows=tuple(map(outage_without_output, table.rows))) if query.with_texts else table
 
     def visible_events(self, entries: Iterable[HistoryEntry]) -> list[HistoryEntry]:
         """Return the events without quoted output."""
@@ -127,6 +132,16 @@ def _patch_result(result: str) -> dict[str, Any]:
         return dict(json.loads(result))
     rows = tuple(replace(row, notes=tuple(map(without_output, row.notes))) for row in report.nodes)
     return fit_report(replace(report, nodes=rows, output=""), 2 * RESULT_BYTES_MAX)
+
+
+def outage_without_output(row: OutageRow) -> OutageRow:
+    """Return the row without quoted output, as its events would be shown."""
+
+    def cut(text: str, _place: str) -> str:
+        is_of_node = row.outage.kind != "group" or isinstance(text, NodeLost | ClientsCutOff)
+        return without_output_fields(text) if is_of_node else without_output(text)
+
+    return with_texts(row, cut)
 
 
 def view_without_output(view: LiveView, kept: Collection[str] = ()) -> LiveView:

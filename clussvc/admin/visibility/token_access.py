@@ -12,13 +12,16 @@ from clussvc.admin.checks.deploy_tokens import denial
 from clussvc.admin.roles import Caller
 from clussvc.admin.views.stored_output import without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
-from clussvc.admin.visibility.output import view_without_output
+from clussvc.admin.visibility.output import outage_without_output, view_without_output
 from clussvc.admin.visibility.scope import Scope, scope_of
 from clussvc.admin.visibility.token_config import config_for_token
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.outages import ResourceLost
+from clussvc.model.facts.texts import with_texts
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group
+from clussvc.model.outages.table import OutageQuery, OutageRow, OutageTable, masked_author
 from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resources.figures import METRICS_TOPIC
@@ -135,6 +138,21 @@ class TokenAccess(LimitedAccess):
             after = page[-1].cursor
         return starts
 
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Return the outages of the token's groups, their providers and the nodes."""
+        scope = self._scope
+        visible = {*scope.visible, *map(str, scope.config.nodes)}
+        subjects = tuple(visible.intersection(query.subjects or visible))
+        parents = tuple(visible.intersection(query.parents))
+        table = self.whole.outages(replace(query, subjects=subjects, parents=parents))
+        rows = [row for row in table.rows if not visible.isdisjoint((row.outage.subject, row.outage.parent))]
+        changes = [row for row in table.changes if not visible.isdisjoint((row.change.subject, row.change.parent))]
+        return OutageTable(
+            rows=tuple(_outage(scope, row) for row in rows) if query.with_texts else tuple(rows),
+            changes=tuple(replace(row, author=masked_author(row.author, scope.concealed)) for row in changes),
+            gaps=tuple(gap for gap in table.gaps if not gap.subject or gap.subject in visible),
+        )
+
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
         """Query the nodes for the logs of the token's groups, or for metrics. Raises ClusterError for anything else."""
         topic = question["topic"]
@@ -163,6 +181,17 @@ class TokenAccess(LimitedAccess):
     def _denied(self) -> ClusterError:
         refusal = denial(self._caller, "read what concerns the whole cluster")
         return ClusterError(refusal.code, refusal.message)
+
+
+def _outage(scope: Scope, row: OutageRow) -> OutageRow:
+    is_own = not scope.own.isdisjoint((row.outage.subject, row.outage.parent))
+
+    def shown(text: str, _place: str) -> str:
+        is_own_failure = is_own and isinstance(text, ResourceLost) and text.resource in scope.own_names
+        concealed: str = text if is_own_failure else scope.concealed(text)
+        return concealed
+
+    return with_texts(row if is_own else outage_without_output(row), shown)
 
 
 def _event(scope: Scope, record: Record, changes: list[ValueChange]) -> Record:

@@ -1,4 +1,4 @@
-"""Queries of the event history and the outage history.
+"""Queries of the event history.
 
 They go directly to the driver and name their index, so that their cost depends on the result and not on the table.
 """
@@ -13,9 +13,7 @@ from typing import Any, Final
 
 from sqlalchemy import Connection
 
-from clussvc.model.outages.retention import READ_MAX, Retained
 from clussvc.model.records import (
-    GAP,
     NOBODY,
     Author,
     HistoryEntry,
@@ -30,15 +28,12 @@ from clussvc.system import codec
 
 HISTORY_LIMIT_MAX: Final = 1_000
 """The maximum number of events that one query of the event history returns."""
-FILLED: Final = "history.filled"
-"""The outage history has another node's events for the gap at this cursor."""
 COLUMNS: Final = (
     "cursor, at_ms, name, message, kind, object, event_id, severity, node, because, who, place, why, changes, number"
 )
 _CURSOR_MAX: Final = 2**63 - 1
 _PAIRS_MAX: Final = 20_000
 """Beyond this many combinations of an object and an event name, looking up each is slower than filtering."""
-_PHRASES_MAX: Final = 200
 _SEVERITIES: Final = {severity.value: severity for severity in Severity}
 
 Condition = tuple[str, Sequence[object]]
@@ -46,34 +41,23 @@ Condition = tuple[str, Sequence[object]]
 
 def read_events(connection: Connection, after: int, limit: int, only: Selection) -> list[HistoryEntry]:
     """Return the matching events after a cursor, oldest first."""
-    is_retained = isinstance(only, Retained)
-    limit = max(1, min(limit, READ_MAX if is_retained else HISTORY_LIMIT_MAX))
+    limit = max(1, min(limit, HISTORY_LIMIT_MAX))
     conditions: list[Condition] = [("cursor > ?", [max(-1, min(after, _CURSOR_MAX))]), *_conditions(only)]
-    if is_retained:
-        filled = "SELECT cursor FROM outage_events WHERE name = ?"
-        conditions.append((f"(name != ? OR cursor NOT IN ({filled}))", [GAP, FILLED]))
     where = " AND ".join(text for text, _ in conditions)
     values = (*(value for _, values in conditions for value in values), limit)
     order = "DESC" if only.newest else "ASC"
-    sources = [f"{_indexed('events', only)} LEFT JOIN event_details USING (cursor)"]
-    if is_retained:
-        sources.append(_indexed("outage_events", only))
-    columns = COLUMNS.replace("changes", "NULL") if isinstance(only, Retained) and not only.needs_changes else COLUMNS
-    rows: list[Any] = []
-    for source in sources:
-        source += " LEFT JOIN event_facts USING (cursor)"
-        query = f"SELECT {columns}, facts FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
-        rows += connection.exec_driver_sql(query, values).all()
-    rows.sort(key=lambda row: (row[0], row[2] != GAP))  # The states at a gap follow it.
-    return [*map(_entry, rows[-limit:] if only.newest else rows[:limit])]
+    source = f"{_indexed(only)} LEFT JOIN event_details USING (cursor) LEFT JOIN event_facts USING (cursor)"
+    query = f"SELECT {COLUMNS}, facts FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
+    rows = connection.exec_driver_sql(query, values).all()
+    return [*map(entry_of, reversed(rows) if only.newest else rows)]
 
 
-def _indexed(table: str, only: Selection) -> str:
+def _indexed(only: Selection) -> str:
     if 0 < len(only.objects) * len(only.names) <= _PAIRS_MAX:
-        return f"{table} INDEXED BY {table}_by_object_name"
+        return "events INDEXED BY events_by_object_name"
     if only.names:
-        return f"{table} INDEXED BY {table}_by_name"
-    return f"{table} INDEXED BY {table}_by_object" if only.objects and table == "events" else table
+        return "events INDEXED BY events_by_name"
+    return "events INDEXED BY events_by_object" if only.objects else "events"
 
 
 def one_of(column: str, values: Sequence[str]) -> Condition:
@@ -94,8 +78,6 @@ def _conditions(only: Selection) -> Iterator[Condition]:
     if isinstance(only, Mentioning):
         # JSON escapes could hide a word. A rename changes Name or NodeName.
         yield "mentions(changes, ?)", ["|".join(map(re.escape, (*only.words, "\\", 'name",')))]
-    if isinstance(only, Retained) and 0 < len(only.phrases) <= _PHRASES_MAX:
-        yield f"({' OR '.join(['instr(message, ?)'] * len(only.phrases))})", only.phrases
     if only.objects:
         yield one_of("object", only.objects[:29_000])
     if only.names:
@@ -121,7 +103,8 @@ def _compiled(pattern: str) -> re.Pattern[str]:
     return re.compile(pattern)
 
 
-def _entry(row: Sequence[Any]) -> HistoryEntry:
+def entry_of(row: Sequence[Any]) -> HistoryEntry:
+    """Return the event for the cells of COLUMNS, followed by its facts."""
     cursor, at_ms, name, message, kind, subject, event_id, severity, node, because, *details, facts = row
     who, place, why, changes, number = details
     record = Record(

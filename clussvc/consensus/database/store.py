@@ -13,8 +13,8 @@ configuration that the cluster did not have.
 Each save is one transaction. Saving and reading events each have their own connection and lock. Any method may be
 called from any thread, and readers never wait for a save.
 
-History retention is by count: the newest EVENTS_MAX events are kept. Older events about outages move to
-:mod:`clussvc.consensus.database.outage_history`.
+History retention is by count: the newest EVENTS_MAX events are kept. Outages have bounds of their own
+(:mod:`clussvc.consensus.database.outage_table`).
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ from sqlalchemy.dialects.sqlite import insert as insert_sqlite
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.pool import NullPool
 
-from clussvc.consensus.database import tables
+from clussvc.consensus.database import outage_table, tables
 from clussvc.consensus.database.bulk import inserting, updating
 from clussvc.consensus.database.event_queries import mentions, read_events
-from clussvc.consensus.database.outage_history import OBJECT_EVENTS_MAX, OutageHistory, fill_gap
+from clussvc.consensus.database.outage_table import SUBJECT_ROWS_MAX
 from clussvc.consensus.database.rows import (
     SECTIONS,
     Row,
@@ -67,7 +67,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.texts import facts_of
 from clussvc.model.levels import FACTS_LEVEL
-from clussvc.model.outages.retention import STATE
+from clussvc.model.outages.table import EntryOutages, OutageQuery, OutageTable, TableGap
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.voting.witness import Witness
 from clussvc.state.format_versions import later_values
@@ -120,7 +120,7 @@ class DatabaseFull(ClusterError):
 class SqliteConfigStore:
     """A ConfigStore in one SQLite file, which is created if it does not exist."""
 
-    def __init__(self, path: Path, *, events_max: int = EVENTS_MAX, object_events_max: int = OBJECT_EVENTS_MAX) -> None:
+    def __init__(self, path: Path, *, events_max: int = EVENTS_MAX, outages_max: int = SUBJECT_ROWS_MAX) -> None:
         """Open the file, and create the tables that it lacks.
 
         Raises ClusterError: ``database-damaged`` if the file is unreadable or not a clussvc database,
@@ -130,8 +130,10 @@ class SqliteConfigStore:
         assert events_max >= 100, events_max
         self._path = path
         self._events_max = events_max
-        self._object_events_max = object_events_max
-        self._outages: OutageHistory | None = None
+        self._outages_max = outages_max
+        self._rows_until_trim = 0
+        self.keeps_events = False
+        """While this is set, no event is deleted. The conversion of an earlier release's history needs them."""
         self._write_lock = threading.Lock()
         self._read_lock = threading.Lock()
         self._cache: dict[str, _SectionCache] | None = None
@@ -180,12 +182,14 @@ class SqliteConfigStore:
             if mark["digest"] != _digest(head, cached):
                 raise self._damaged("the stored configuration does not match its digest")
             self._cache, self._head, self._index = cached, head, mark["log_index"]
-            self._outages = None
             return self._index, config
 
-    def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
-        """Store a configuration and the events up to its index in one transaction; older indexes are ignored.
+    def save(
+        self, index: int, config: Config, entries: Sequence[HistoryEntry], outages: Sequence[EntryOutages] | None = None
+    ) -> None:
+        """Store a configuration, and the events and outages up to its index, in one transaction.
 
+        Older indexes are ignored. Without ``outages``, the next start of the service converts the events.
         Saving the same index again is harmless. Raises ClusterError(``database-unusable``, retryable) when nothing
         could be written, and ClusterError(``database-damaged``).
         """
@@ -199,10 +203,7 @@ class SqliteConfigStore:
             cached = {each.section.table.name: each.after for each in changes}
             before = self._head if self._cache is not None else None
             head = _head_of(config, cluster_row(config), before)
-            unsaved = [entry for entry in entries if entry.cursor > self._last_cursor]
-            fresh = [entry for entry in unsaved if entry.record.name != STATE]
-            if self._cache is None:
-                self._outages = None
+            fresh = [entry for entry in entries if entry.cursor > self._last_cursor]
             self._cache = None  # The stored state is unknown if the transaction fails.
             opens_witness = config.witness_open and config.witness != self._flushed_witness
             with _flushing(connection) if opens_witness else nullcontext(), connection.begin():
@@ -227,10 +228,10 @@ class SqliteConfigStore:
                     inserting(tables.events, known=True).run(connection, [*map(event_row, fresh)])
                     inserting(tables.event_details, known=True).run(connection, [*filter(None, map(detail_row, fresh))])
                     inserting(tables.event_facts, known=True).run(connection, [*map(facts_row, fresh)])
-                    self._outages = self._outages or OutageHistory(connection, self._object_events_max)
-                    self._outages.add(entry for entry in unsaved if entry.record.name == STATE)
-                    self._outages.record_states(index, config, fresh)
-                    dropped = self._drop_old_events(connection, self._outages, config, len(fresh))
+                    dropped = self._drop_old_events(connection, len(fresh))
+                if outages is not None:
+                    self._record_outages(connection, config, [entry for entry in outages if entry.index > self._index])
+                    connection.execute(_REPLACE_RECORDED, {"id": 1, "log_index": index})
             self._cache, self._head, self._index = cached, head, index
             self._flushed_witness = config.witness if opens_witness else self._flushed_witness
             self._event_count += len(fresh) - dropped
@@ -239,20 +240,42 @@ class SqliteConfigStore:
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Return up to ``limit`` events (clamped to 1..1000) with a cursor greater than ``after``, oldest first.
 
-        A ``Retained`` filter includes the outage history, and allows a larger limit.
         Raises ClusterError(``database-damaged``, ``database-unusable``).
         """
+        with self.reading() as connection:
+            return read_events(connection, after, limit, only)
+
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Return a part of the outage table. Raises ClusterError as ``history`` does."""
+        with self.reading() as connection:
+            return outage_table.read(connection, query)
+
+    def open_gap(self, after: int, until: int, until_ms: int) -> None:
+        """Record that the outage table lacks these log entries. Raises ClusterError as ``save`` does."""
+        with self.writing() as connection:
+            outage_table.open_gap(connection, after, until, until_ms)
+
+    def fill_gap(self, gap: TableGap, part: OutageTable) -> None:
+        """Replace a gap in the outage table by another node's rows. Raises ClusterError as ``save`` does."""
+        with self.writing() as connection:
+            outage_table.fill_gap(connection, gap, part)
+            self._rows_until_trim -= len(part.rows) + len(part.changes)
+
+    @contextmanager
+    def reading(self) -> Iterator[Connection]:
+        """Return a transaction that only reads. Raises ClusterError as ``history`` does."""
         with self._read_lock, self._translated_errors("read"):
             connection = self._open(self._reader)
             with connection.begin():
-                return read_events(connection, after, limit, only)
+                yield connection
 
-    def fill_gap(self, gap: HistoryEntry, entries: Sequence[HistoryEntry]) -> None:
-        """Replace a gap in the outage history by another node's entries. Raises ClusterError as ``save`` does."""
+    @contextmanager
+    def writing(self) -> Iterator[Connection]:
+        """Return a transaction between two saves. Raises ClusterError as ``save`` does."""
         with self._write_lock, self._translated_errors("written", reading=False):
             connection = self._open(self._writer)
             with connection.begin():
-                fill_gap(connection, gap, entries)
+                yield connection
 
     def last_cursor(self) -> int:
         """Return the cursor of the newest event, or 0 if there is none."""
@@ -307,20 +330,25 @@ class SqliteConfigStore:
 
     # --- Writing ------------------------------------------------------------------------------------------------------
 
-    def _drop_old_events(self, connection: Connection, outages: OutageHistory, config: Config, added: int) -> int:
+    def _record_outages(self, connection: Connection, config: Config, entries: Sequence[EntryOutages]) -> None:
+        """Add the outages, and delete the oldest in steps, so that most saves skip that."""
+        outage_table.record(connection, entries)
+        self._rows_until_trim -= sum(len(entry.outages) + len(entry.changes) for entry in entries)
+        if self._rows_until_trim < 0:
+            outage_table.trim(connection, config, self._outages_max)
+            self._rows_until_trim = self._outages_max // 20
+
+    def _drop_old_events(self, connection: Connection, added: int) -> int:
         """Delete the oldest events in steps, so that most saves skip this. Returns the number deleted."""
-        if self._event_count + added <= self._events_max:
+        if self._event_count + added <= self._events_max or self.keeps_events:
             return 0
         keep = self._events_max - self._events_max // 100
         cursors = select(tables.events.c.cursor).order_by(tables.events.c.cursor.desc())
         newest_dropped = connection.execute(cursors.offset(keep).limit(1)).scalar() or 0
-        outages.retain(newest_dropped)
         oldest_retained = select(func.min(tables.events.c.cursor)).scalar_subquery()
         dropped = connection.execute(delete(tables.events).where(tables.events.c.cursor <= newest_dropped)).rowcount
         connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_retained))
         connection.execute(delete(tables.event_facts).where(tables.event_facts.c.cursor < oldest_retained))
-        outages.mark_boundary()
-        outages.trim(config)
         return dropped
 
     # --- Errors -------------------------------------------------------------------------------------------------------
@@ -648,3 +676,4 @@ def _clear(connection: Connection) -> None:
 
 
 _REPLACE_MARK: Final = insert_sqlite(tables.applied).prefix_with("OR REPLACE")
+_REPLACE_RECORDED: Final = insert_sqlite(tables.outages_recorded).prefix_with("OR REPLACE")

@@ -387,22 +387,63 @@ event_details = Table(
 event_facts = Table("event_facts", metadata, _numbered("cursor"), Column("facts", JSON, nullable=False))
 """The facts of each event's message and reason. An event without a row was stored by release 0.5.0 or earlier."""
 
-outage_events = Table(
-    "outage_events",
+outages = Table(
+    "outages",
     metadata,
-    *(Column(column.name, column.type, primary_key=column.name in ("cursor", "name", "object")) for column in events.c),
-    *(Column(column.name, column.type) for column in event_details.c if column.name != "cursor"),
+    Column("id", Text, primary_key=True),
+    _text("subject"),
+    _text("parent"),
+    _number("earliest_ms"),
+    _number("ended_ms"),
+    _number("began_index"),
+    _number("ended_index"),
+    _number("log_index"),
+    _flag("is_undated"),
+    _flag("is_cut"),
+    Column("value", JSON, nullable=False),
+    Column("texts", JSON, nullable=False),
 )
-"""The outage history: see :mod:`clussvc.consensus.database.outage_history`."""
+"""``value`` is the outage without its texts, which most queries do not need."""
+
+service_changes = Table(
+    "service_changes",
+    metadata,
+    Column("subject", Text, primary_key=True),
+    Column("log_index", BigInteger, primary_key=True),
+    Column("position", BigInteger, primary_key=True),
+    _number("at_ms"),
+    *map(_text, ("name", "parent", "before", "after", "who", "why")),
+)
+
+outage_gaps = Table(
+    "outage_gaps",
+    metadata,
+    Column("subject", Text, primary_key=True),
+    Column("until_index", BigInteger, primary_key=True),
+    *map(_number, ("after_index", "since_ms", "until_ms")),
+)
+
+outages_recorded = Table("outages_recorded", metadata, _numbered("id"), _number("log_index"))
+"""The index up to which outages were recorded. It is behind ``applied`` after an earlier release has written."""
 
 LATER_INDEXES: Final = (
     Index("events_by_name", events.c.name),
     Index("events_by_object", events.c.object),
     Index("events_by_object_name", events.c.object, events.c.name),
-    Index("outage_events_by_name", outage_events.c.name, outage_events.c.cursor),
-    Index("outage_events_by_object_name", outage_events.c.object, outage_events.c.name, outage_events.c.cursor),
+    Index("outages_by_subject", outages.c.subject, outages.c.began_index),
+    Index("outages_by_parent", outages.c.parent),
+    Index("outages_by_end", outages.c.ended_ms, outages.c.subject),
 )
 """Created when a database is opened. SQLite maintains them under earlier releases too."""
 
-LATER_TABLES: Final = (later_fields, checkpoints, event_details, event_facts, outage_events)
+LATER_TABLES: Final = (
+    later_fields,
+    checkpoints,
+    event_details,
+    event_facts,
+    outages,
+    service_changes,
+    outage_gaps,
+    outages_recorded,
+)
 """The tables added since the first revision. They are created when a database is opened, and keep its revision."""

@@ -2,133 +2,123 @@
 
 from __future__ import annotations
 
-from bisect import bisect
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final
 
-from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS, find_onsets
-from clussvc.diagnostics.history.outages import Outage
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.diagnostics.history.outages import SLACK_MS, node_loss, own_account
+from clussvc.model.facts.history import OutOfServiceNow
+from clussvc.model.facts.nodes.down import Silence
+from clussvc.model.facts.nodes.releasing import QuorumLoss, VotesMissing
+from clussvc.model.facts.outages import NodeLost
+from clussvc.model.outages.outage import Outage
 from clussvc.model.records import HistoryEntry
-from clussvc.model.sentences.events import is_quorum_loss, silences_in, times_of, without_times
 from clussvc.model.service_log.lines import format_duration, format_time
 
-EVENTS: Final = (*LOSSES, "node.stopping", "node.evicted", NODE_OUTAGE, CLUSTER_OUTAGE)
-"""The events that the explanation needs."""
+STOP_EVENTS: Final = ("node.stopping", "node.up")
 
 
-@dataclass(frozen=True, slots=True)
-class _Absence:
-    """One period in which a node was not a member."""
-
-    loss: Outage
-    back_ms: int | None
-
-    @property
-    def own_reason(self) -> str:
-        """The cause that the node itself reported after its return."""
-        own = (each.record for each in self.loss.onset.reports if each.record.name == NODE_OUTAGE)
-        return without_times(next((each.because for each in own), ""))
-
-
-def describe_stop(stopped: HistoryEntry, entries: Sequence[HistoryEntry]) -> str:
-    """Say who stopped a node and why. ``stopped`` is the event ``node.stopped``."""
-    node = stopped.record.object
-    earlier = (each.record for each in reversed(entries) if each.cursor < stopped.cursor and each.record.object == node)
-    request = next((each for each in earlier if each.name in ("node.stopping", "node.up")), None)
-    if request is not None and request.name == "node.stopping" and request.author.who:
+def describe_stop(stop: Outage, requests: Sequence[HistoryEntry]) -> str:
+    """Say who stopped a node and why. ``requests`` are the ``STOP_EVENTS``."""
+    earlier = (entry.record for entry in reversed(requests) if entry.at_ms <= stop.began_ms)
+    request = next((record for record in earlier if record.object == stop.node and record.name in STOP_EVENTS), None)
+    if request is None:
+        return f"{stop.node} was stopped cleanly."
+    if request.name == "node.stopping" and request.author.who:
         why = request.author.why.rstrip(".")
-        return f"{request.author.who} stopped {node}{f': {why}' if why else ', without giving a reason'}."
-    return f"{node} was stopped cleanly. No author is recorded, as after 'systemctl stop' or a shutdown of the machine."
+        return f"{request.author.who} stopped {stop.node}{f': {why}' if why else ', without giving a reason'}."
+    return (
+        f"{stop.node} was stopped cleanly. No author is recorded, as after 'systemctl stop' or a shutdown of the "
+        "machine."
+    )
 
 
-def describe_missing_nodes(outage: Outage, entries: Sequence[HistoryEntry]) -> list[str]:
-    """List the nodes whose absence cost the quorum, oldest first. Empty if the outage had another cause."""
-    reports = [outage.steps[0]] if outage.cause.name == OWN_LOSS else outage.onset.reports
-    is_whole = any(each.record.name == CLUSTER_OUTAGE for each in reports)
-    report = next((each for each in reports if is_quorum_loss(each.record.because)), None)
-    witness = None if report is None else report.record
-    if witness is None and not is_whole:
+def cluster_outage_during(outage: Outage, others: Sequence[Outage]) -> Outage | None:
+    """Return the first outage of the whole cluster that overlaps this one."""
+    for other in others:
+        has_begun = outage.ended_ms is None or other.began_ms < outage.ended_ms
+        if other.kind == "cluster" and has_begun and (other.ended_ms or 0) > outage.began_ms:
+            return other
+    return None
+
+
+def describe_missing_nodes(outage: Outage, others: Sequence[Outage], requests: Sequence[HistoryEntry]) -> list[str]:
+    """List the nodes whose absence cost the quorum, oldest first. Empty if the outage had another cause.
+
+    ``others`` are the outages of the cluster and of its nodes around that time.
+    """
+    whole = cluster_outage_during(outage, others)
+    witness, reason, lost_ms = next(_quorum_losses(outage, whole), ("", "", outage.began_ms))
+    if not witness and whole is None:
         return []
-    onsets = find_onsets(entries)
-    whole = next((each for each in reports if each.record.name == CLUSTER_OUTAGE and each.cursor in onsets), None)
-    began_ms = outage.began_ms if whole is None else whole.at_ms - onsets[whole.cursor].earlier_ms
-    lost_ms = began_ms if report is None else _quorum_lost_ms(report, entries)
-    until_ms = whole.at_ms if whole is not None else began_ms + SLACK_MS
-    absences: dict[str, _Absence] = {}
-    evictions = (entry for entry in entries if entry.record.name == "node.evicted" and entry.at_ms <= lost_ms)
-    evicted = {entry.record.object: entry.cursor for entry in evictions}
-    for each in _absences(entries):
-        if each.loss.steps[0].cursor < evicted.get(each.loss.cause.object, 0):
-            continue
-        if each.loss.began_ms < until_ms and (each.back_ms is None or each.back_ms > began_ms):
-            absences.setdefault(each.loss.cause.object, each)
-    silences = silences_in(witness.because) if witness is not None else {}
-    # Only if the other nodes went on does the history show that a node without an absence was up.
-    went_on = not is_whole and outage.cause.name != OWN_LOSS
-    found = [
-        (lost_ms - ms, _describe_silent(name, witness.node, absences.get(name), went_on=went_on))
-        for name, ms in silences.items()
-        if witness is not None
+    began_ms = whole.began_ms if whole else outage.began_ms
+    until_ms = whole.ended_ms if whole and whole.ended_ms else began_ms + SLACK_MS
+    absences: dict[str, Outage] = {}
+    for other in others:
+        if other.kind == "node" and other.began_ms < until_ms and (other.ended_ms is None or other.ended_ms > began_ms):
+            absences.setdefault(other.name, other)
+    votes = VotesMissing.within(reason)
+    silences = {name: silent_ms for silent_ms, names in (votes.together() if votes else ()) for name in names}
+    # Only if the other nodes went on does the table show that a node without an outage was up.
+    went_on = whole is None and not isinstance(outage.cause, OutOfServiceNow)
+    lines = [
+        (lost_ms - silent_ms, _describe_silent(name, witness, absences.get(name), went_on=went_on))
+        for name, silent_ms in silences.items()
     ]
-    found += [
-        (each.loss.began_ms, _describe_absent(each, entries))
-        for name, each in absences.items()
-        if name not in silences and not is_quorum_loss(each.own_reason)
-        if is_whole or (name != outage.cause.object and each.loss.began_ms <= began_ms)
-    ]
-    lines = [f"  {format_time(at_ms)}: {text}" for at_ms, text in sorted(found)]
-    return ["Root cause of the loss of quorum:", *lines] if lines else []
+    for name, absence in absences.items():
+        is_effect = name in silences or QuorumLoss.occurs_in(own_account(absence.cause))
+        if not is_effect and (whole or (name != witness and absence.began_ms <= began_ms)):
+            lines.append((absence.began_ms, _describe_absent(absence, requests)))
+    listed = [f"  {format_time(at_ms)}: {text}" for at_ms, text in sorted(lines)]
+    return ["Root cause of the loss of quorum:", *listed] if listed else []
 
 
-def _quorum_lost_ms(report: HistoryEntry, entries: Sequence[HistoryEntry]) -> int:
-    """Return when the reporting node lost quorum. The duration counts back from its admission, not from the report."""
-    if (times := times_of(report.record.because)) is None:
-        return report.at_ms
-    own = (each for each in reversed(entries) if each.cursor < report.cursor and each.record.node == report.record.node)
-    return next((each.at_ms for each in own if each.record.name == "node.up"), report.at_ms) - times[0]
+def _quorum_losses(outage: Outage, whole: Outage | None) -> Iterator[tuple[str, str, int]]:
+    """Yield the nodes that have reported a loss of quorum during the outage, each with its reason and its time."""
+    if whole is not None and QuorumLoss.occurs_in(whole.cause):
+        yield whole.node, whole.cause, whole.began_ms
+    for cause, began_ms in ((outage.cause, outage.began_ms), (outage.setback, outage.failed_ms or outage.began_ms)):
+        reason = own_account(cause)
+        if isinstance(cause, NodeLost | OutOfServiceNow) and QuorumLoss.occurs_in(reason):
+            # The others date the loss by the silence, which began for both sides at once.
+            votes = VotesMissing.within(reason) if isinstance(cause, NodeLost) else None
+            silences = [silent_ms for _, silent_ms in votes.silent_ms] if votes and Silence.occurs_in(cause) else []
+            yield cause.node, reason, began_ms + min(silences, default=0)
 
 
-def _absences(entries: Sequence[HistoryEntry]) -> Iterator[_Absence]:
-    onsets = find_onsets(entries)
-    admissions: dict[str, list[HistoryEntry]] = {}
-    for entry in (each for each in entries if each.record.name == "node.up"):
-        admissions.setdefault(entry.record.object, []).append(entry)
-    for entry in entries:
-        onset, name = onsets.get(entry.cursor), entry.record.name
-        # A readmission that the node has not explained has no known start.
-        if onset is not None and name in LOSSES and name != OWN_LOSS and (name != "node.up" or onset.reports):
-            own = admissions.get(entry.record.object, [])
-            at = bisect(own, entry.cursor - 1, key=lambda each: each.cursor)
-            yield _Absence(Outage([entry], onset=onset), own[at].at_ms if at < len(own) else None)
-
-
-def _describe_silent(node: str, witness: str, absence: _Absence | None, *, went_on: bool) -> str:
+def _describe_silent(node: str, witness: str, absence: Outage | None, *, went_on: bool) -> str:
     first = f"{node} stopped answering {witness}."
-    is_known = went_on if absence is None else absence.back_ms is not None
+    is_known = went_on if absence is None else absence.ended_ms is not None
     if not is_known:
         return f"{first} It is not yet known whether it crashed or is only cut off."
-    if absence is None or is_quorum_loss(absence.own_reason):
+    reason = own_account(absence.cause) if absence else ""
+    if absence is None or QuorumLoss.occurs_in(reason):
         return f"{first} It kept running, so the network between them had failed or one of them was stalled."
-    reported = f" It later reported that {absence.own_reason}." if absence.own_reason else ""
+    reported = f" It later reported that {reason}." if reason else ""
     return f"{first}{reported}{_describe_return(absence)}"
 
 
-def _describe_absent(absence: _Absence, entries: Sequence[HistoryEntry]) -> str:
-    loss = absence.loss
-    node, onset = loss.cause.object, loss.onset
-    if loss.cause.name == "node.stopped":
-        text = describe_stop(loss.steps[0], entries)
-    elif absence.own_reason:
-        later = f" (or up to {format_duration(onset.uncertainty_ms)} later)" if onset.uncertainty_ms >= SLACK_MS else ""
-        text = f"{node} went out of service{later}: {absence.own_reason}."
-    elif onset.reports:
-        text = f"{node} went out of service at about this time, and has not reported why."
+def _describe_absent(absence: Outage, requests: Sequence[HistoryEntry]) -> str:
+    loss, reason = node_loss(absence), own_account(absence.cause)
+    if loss is not None and loss.stopped:
+        text = describe_stop(absence, requests)
+    elif reason:
+        doubt_ms = absence.latest_ms - absence.began_ms
+        later = f" (or up to {format_duration(doubt_ms)} later)" if doubt_ms >= SLACK_MS else ""
+        text = f"{absence.name} went out of service{later} because {reason}."
+    elif loss is not None and loss.because and _was_observed(absence):
+        text = f"{loss}."
     else:
-        text = loss.cause.message
+        text = f"{absence.name} went out of service at about this time, and has not reported why."
     return text + _describe_return(absence)
 
 
-def _describe_return(absence: _Absence) -> str:
-    return "" if absence.back_ms is None else f" It rejoined at {format_time(absence.back_ms)}."
+def _was_observed(absence: Outage) -> bool:
+    """Return whether the outage is dated by what the other nodes saw of it."""
+    silence = Silence.within(absence.cause)
+    observed_ms = (absence.noticed_ms or 0) - (silence.silent_ms if silence else 0)
+    return observed_ms - absence.began_ms < SLACK_MS
+
+
+def _describe_return(absence: Outage) -> str:
+    has_returned = absence.ended_ms is not None and absence.recovered
+    return f" It rejoined at {format_time(absence.ended_ms or 0)}." if has_returned else ""

@@ -1,95 +1,197 @@
-"""Availability of groups over a period, from the event history.
+"""Availability of groups over a period: a sum over the outage table.
 
-It is the share of a group's time in service during which it was online. Time in which an administrator kept the group
-offline, and time that the history does not cover, count neither for nor against it.
+It is the share of a group's time in service during which it served. Time in which an administrator kept the group
+offline, and time that the table does not cover, count neither for nor against it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.diagnostics.history.event_index import EventIndex, client_networks
-from clussvc.diagnostics.history.membership import Membership
-from clussvc.diagnostics.history.outages import FARM_HEALTH, Outage
-from clussvc.diagnostics.history.replay import REPLAYED
-from clussvc.diagnostics.history.states import is_settled
+from clussvc.diagnostics.history.outages import NOTABLE_MS, certain_spans, end_of
+from clussvc.diagnostics.history.spans import Span, merged, total, within, without
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.availability import GroupAvailability
-from clussvc.model.outages.retention import STATE, TRIMMED
-from clussvc.model.records import GAP, HistoryEntry
+from clussvc.model.outages.outage import ServiceState
+from clussvc.model.outages.table import OutageRow, OutageTable, ServiceRow, TableGap
 from clussvc.model.service_log.lines import format_duration
-from clussvc.model.states import ResourceState
-from clussvc.state.resources.alternatives import is_idle
 
-RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed", "node.renamed", "cluster.renamed")
-EVENTS: Final = (*REPLAYED, *RENAMES, GAP, STATE, TRIMMED, FARM_HEALTH, "group.instance_added")
-"""The events that the calculation needs."""
-
+SKEW_MS_MAX: Final = 3_600_000
+"""Smaller contradictions are ignored: clocks differ, and an entry may be committed some time after its date."""
 _OFFLINE_NOTES_MAX: Final = 3
-
-Span = tuple[int, int]
 
 
 @dataclass(slots=True)
 class _Times:
-    """What the history says about one group or instance."""
+    """What the table says about one group or instance."""
 
     covered: list[Span] = field(default_factory=list)
     in_service: list[Span] = field(default_factory=list)
-    planned: list[Span] = field(default_factory=list)
+    down: list[Span] = field(default_factory=list)
+    """By the estimates. The next two are the lower and the upper bound."""
+    certain: list[Span] = field(default_factory=list)
+    possible: list[Span] = field(default_factory=list)
     unplanned: list[Span] = field(default_factory=list)
-    uncertain: list[Span] = field(default_factory=list)
     at_least: list[Span] = field(default_factory=list)
 
 
-@dataclass(frozen=True, slots=True)
-class _Segment:
-    """A part of the history that has no gap."""
-
-    index: EventIndex
-    began_ms: int
-    ended_ms: int
-    is_last: bool
+def present_state(config: Config, group: Group) -> ServiceState:
+    """Return the state of a group for which the table has no change."""
+    return "in-service" if any(resource.persistent_state for resource in config.resources_of(group.id)) else "offline"
 
 
-def availability(
-    config: Config,
-    groups: Iterable[Group],
-    entries: Sequence[HistoryEntry],
-    known: Span,
-    period: Span,
-    *,
-    isolated_ms: int | None = None,
-    serving_since: Mapping[GroupId, int] | None = None,
-    membership: Membership | None = None,
-) -> list[GroupAvailability]:
-    """Return the figures of these groups. ``entries`` are all events named in EVENTS during the time ``known``.
+class Availability:
+    """The figures that a part of the table gives."""
 
-    A parallel group counts as online while any of its instances is, unless it is a farm in which no host accepts
-    clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down,
-    except for the instances that it runs without quorum, from their time in ``serving_since``.
-    """
-    segments, found = list(_segments(entries, known, membership or Membership(entries))), []
-    assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
-    for group in groups:
-        instances = config.instances_of(group.id) or [group]
-        parts = [_times(config, each, segments) for each in instances]
-        unserved = [(segment.index.farm_outages(config, group), segment.ended_ms) for segment in segments]
-        for instance, times in zip(instances, parts, strict=True):
-            times.unplanned += assumed
-            for outages, end_ms in unserved:
-                _add(times, outages, end_ms)
-            if serving_since and instance.id in serving_since:
-                served = _within(assumed, [(serving_since[instance.id], known[1])])
-                times.planned = _without(_merged(times.planned), served)
-                times.unplanned = _without(_merged(times.unplanned), served)
-        found.append(_figures(group, parts, period, assumed))
-    return found
+    def __init__(self, config: Config, table: OutageTable, now_ms: int) -> None:
+        self._config = config
+        self._now_ms = now_ms
+        self._gaps = table.gaps
+        self._rows: defaultdict[str, list[OutageRow]] = defaultdict(list)
+        self._changes: defaultdict[str, list[ServiceRow]] = defaultdict(list)
+        self._instances: defaultdict[str, set[str]] = defaultdict(set)
+        for row in table.rows:
+            self._rows[row.outage.subject].append(row)
+        for service in table.changes:
+            self._changes[service.change.subject].append(service)
+            self._instances[service.change.parent].add(service.change.subject)
+
+    def figures(
+        self,
+        group: Group,
+        period: Span,
+        *,
+        isolated_ms: int | None = None,
+        serving_since: Mapping[GroupId, int] | None = None,
+    ) -> GroupAvailability:
+        """Return the figures of a group.
+
+        A parallel group serves while any of its instances does, unless it is a farm in which no host accepts clients.
+        From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down, except for
+        the instances that it runs without quorum, from their time in ``serving_since``.
+        """
+        instances = {instance.id for instance in self._config.instances_of(group.id)} | self._instances[group.id]
+        assumed = [] if isolated_ms is None else merged([(isolated_ms, self._now_ms)])
+        parts = []
+        for subject in (group.id, *instances):
+            parent = group.instance_of if subject == group.id else group.id
+            times = self._times(subject, [*self._rows[subject], *(self._rows[parent] if parent else ())])
+            served_ms = (serving_since or {}).get(GroupId(subject))
+            _assume_down(times, assumed, within(assumed, [(served_ms, self._now_ms)]) if served_ms else [])
+            parts.append(times)
+        # A parallel group has a service of its own only from the time before it had instances.
+        parts[0].in_service = without(parts[0].in_service, merged(span for part in parts[1:] for span in part.covered))
+        lacking = (gap for gap in self._gaps if not gap.subject or gap.subject in (group.id, *instances))
+        known = without([period], merged((gap.since_ms, gap.until_ms) for gap in lacking))
+        return _figures(group.name, parts, known, period[1], assumed)
+
+    def state_at(self, group: Group, at_ms: int) -> ServiceState:
+        """Return whether the group was in service at that time. It is absent if the table does not know."""
+        states = [state for (since_ms, _), state in self._states(group.id) if since_ms <= at_ms]
+        lacking = (gap for gap in self._gaps if gap.subject in ("", group.id))
+        return states[-1] if states and not any(gap.since_ms < at_ms < gap.until_ms for gap in lacking) else "absent"
+
+    def _times(self, subject: str, rows: Iterable[OutageRow]) -> _Times:
+        times = _Times()
+        for span, state in self._states(subject):
+            times.covered += [span] if state != "absent" else []
+            times.in_service += [span] if state == "in-service" else []
+        for row in rows:
+            outage = row.outage
+            if outage.began_ms > self._now_ms + SKEW_MS_MAX:
+                continue
+            ended_ms = end_of(outage, self._now_ms)
+            ended_ms = outage.latest_ms if ended_ms > self._now_ms + SKEW_MS_MAX else ended_ms
+            times.down.append((outage.began_ms, ended_ms))
+            times.possible.append((outage.earliest_ms, ended_ms))
+            times.certain += certain_spans(outage, ended_ms)
+            times.unplanned.append((outage.failed_ms or (ended_ms if outage.planned else outage.began_ms), ended_ms))
+            if row.is_unbounded or outage.began_ms - outage.earliest_ms >= NOTABLE_MS:
+                times.at_least.append((outage.began_ms, ended_ms))
+        times.in_service = merged(times.in_service)
+        return times
+
+    def _states(self, subject: str) -> Iterator[tuple[Span, ServiceState]]:
+        """Yield the states of a group in order. A gap may hide changes, so what follows it is told by the next one."""
+        group = self._config.groups.get(GroupId(subject))
+        starts: list[tuple[int, ServiceState]] = []
+        steps: list[tuple[int, int, ServiceState, ServiceState | None]] = [
+            (row.index, row.change.at_ms, row.change.before, row.change.after) for row in self._changes[subject]
+        ]
+        steps.append((2**63, 0, present_state(self._config, group) if group else "absent", None))
+        since_ms, known_index = 0, -1
+        for index, at_ms, before, after in steps:
+            gap = _last_gap(self._gaps, known_index, index)
+            if gap is not None or not starts:
+                since_ms = max(since_ms, self._possible(gap.until_ms) if gap else 0)
+                starts.append((since_ms, before))
+            if after is not None:
+                since_ms = max(since_ms, self._possible(at_ms))
+                starts.append((since_ms, after))
+            known_index = index
+        for (began_ms, state), (ended_ms, _) in pairwise([*starts, (self._now_ms, "absent")]):
+            yield (began_ms, ended_ms), state
+
+    def _possible(self, at_ms: int) -> int:
+        """Return 0 for a time in the future, which a clock has given that was wrong or has been set back."""
+        return at_ms if at_ms <= self._now_ms + SKEW_MS_MAX else 0
+
+
+def _last_gap(gaps: Sequence[TableGap], after: int, before: int) -> TableGap | None:
+    return next((gap for gap in reversed(gaps) if not gap.subject and after < gap.until <= before), None)
+
+
+def _assume_down(times: _Times, assumed: Sequence[Span], served: Sequence[Span]) -> None:
+    for spans in (times.down, times.possible, times.unplanned, times.certain):
+        spans[:] = without(merged([*spans, *assumed]), served)
+
+
+def _figures(
+    name: str, parts: Sequence[_Times], known: Sequence[Span], until_ms: int, assumed: Sequence[Span]
+) -> GroupAvailability:
+    def of_any(spans_of: Callable[[_Times], list[Span]]) -> list[Span]:
+        return merged(span for part in parts for span in spans_of(part))
+
+    def downtime(spans_of: Callable[[_Times], list[Span]]) -> list[Span]:
+        return without(in_service, of_any(lambda part: without(part.in_service, spans_of(part))))
+
+    covered = within(of_any(lambda part: part.covered), known)
+    in_service = within(of_any(lambda part: part.in_service), covered)
+    down = downtime(lambda part: part.down)
+    service_ms, down_ms = total(in_service), total(down)
+    unplanned_ms = total(within(down, of_any(lambda part: part.unplanned)))
+    certain_ms = total(downtime(lambda part: part.certain))
+    return GroupAvailability(
+        name=name,
+        percent=100 * (service_ms - down_ms) / service_ms if service_ms else None,
+        covered_ms=total(covered),
+        offline_ms=total(covered) - service_ms,
+        planned_ms=down_ms - unplanned_ms,
+        unplanned_ms=unplanned_ms,
+        outages=len(down),
+        longest_ms=max((end - start for start, end in down), default=0),
+        uncertainty_ms=down_ms - certain_ms,
+        at_least=bool(within(down, of_any(lambda part: part.at_least))),
+        down_now=bool(down) and down[-1][1] == until_ms,
+        unconfirmed_ms=total(within(down, assumed)),
+        min_down_ms=certain_ms - total(within(down, assumed)),
+        max_down_ms=total(downtime(lambda part: part.possible)),
+    )
+
+
+def has_wrong_dates(table: OutageTable, now_ms: int) -> bool:
+    """Return whether the table has dates in the future, or in another order than that of the log."""
+    changes = [row.change.at_ms for row in table.changes]
+    noticed = [row.outage.noticed_ms or row.outage.latest_ms for row in table.rows]
+    ends = (row.outage.ended_ms or 0 for row in table.rows)
+    pairs = (*pairwise([*changes, now_ms]), *pairwise([*noticed, now_ms]), (max(ends, default=0), now_ms))
+    return any(earlier_ms > later_ms + SKEW_MS_MAX for earlier_ms, later_ms in pairs)
 
 
 def describe_offline_time(rows: Iterable[GroupAvailability]) -> list[str]:
@@ -103,113 +205,3 @@ def describe_offline_time(rows: Iterable[GroupAvailability]) -> list[str]:
     if len(notes) > _OFFLINE_NOTES_MAX:
         return [f"{len(notes)} groups were offline for most of the observed time. Their percentages refer to the rest."]
     return notes
-
-
-def _segments(entries: Sequence[HistoryEntry], known: Span, membership: Membership) -> Iterator[_Segment]:
-    gaps = [at for at, entry in enumerate(entries) if entry.record.name == GAP]
-    for start, end in pairwise([-1, *gaps, len(entries)]):
-        part, is_last = entries[start + 1 : end], end == len(entries)
-        began_ms = known[0] if start < 0 else entries[start].at_ms
-        ended_ms = known[1] if is_last else part[-1].at_ms if part else began_ms
-        yield _Segment(EventIndex(part, began_ms, membership), began_ms, ended_ms, is_last)
-
-
-def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times:
-    times, resources = _Times(), list(config.resources_of(group.id))
-    for segment in segments:
-        index, end_ms = segment.index, segment.ended_ms
-        names = [resource.name for resource in resources]
-        history = index.history(group.name, names, client_networks(config, resources), group.instance)
-        own = index.own_events(config, group, "group")
-        created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
-        created += [history.initial.at_ms] if history.initial and is_settled(history.initial.record) else []
-        if first := [*created, *history.switched_ms[:1]]:
-            times.covered.append((min(first), end_ms))
-            switched = [*history.switched_ms, end_ms]
-            times.in_service += zip(switched[::2], switched[1::2], strict=False)
-            _add(times, history.outages, end_ms)
-        elif segment.is_last:
-            # Nothing has happened since the group's last event, so it has been in its present state all along.
-            span = max([segment.began_ms, *(each.at_ms for each in own)]), end_ms
-            states = {each.state for each in resources if each.persistent_state and not is_idle(each)}
-            times.covered += [span] if states <= {ResourceState.ONLINE} else []
-            times.in_service += [span] if states == {ResourceState.ONLINE} else []
-    return times
-
-
-def _add(times: _Times, outages: Iterable[Outage], end_ms: int) -> None:
-    for outage in outages:
-        began_ms, ended_ms = outage.began_ms, outage.ended_ms or end_ms
-        failed_ms = outage.failed_ms or (ended_ms if outage.planned else began_ms)
-        uncertainty_ms = outage.uncertainty_ms(end_ms)
-        times.unplanned.append((failed_ms, ended_ms))
-        if began_ms < failed_ms:
-            times.planned.append((began_ms, failed_ms))
-        if uncertainty_ms:
-            times.uncertain.append((began_ms, began_ms + uncertainty_ms))
-        for _, from_ms, to_ms in outage.unrecorded:
-            times.uncertain.append((from_ms, to_ms))
-        if outage.onset.is_lower_bound:
-            times.at_least.append((began_ms, ended_ms))
-
-
-def _figures(group: Group, parts: Sequence[_Times], period: Span, assumed: Sequence[Span]) -> GroupAvailability:
-    covered = _within(_merged(span for each in parts for span in each.covered), [period])
-    in_service = _within(_merged(span for each in parts for span in each.in_service), covered)
-    online = _merged(
-        span for each in parts for span in _without(_merged(each.in_service), _merged(each.planned + each.unplanned))
-    )
-    down = _without(in_service, online)
-    unplanned_ms = _total(_within(down, _merged(span for each in parts for span in each.unplanned)))
-    service_ms, down_ms = _total(in_service), _total(down)
-    return GroupAvailability(
-        name=group.name,
-        percent=100 * (service_ms - down_ms) / service_ms if service_ms else None,
-        covered_ms=_total(covered),
-        offline_ms=_total(covered) - service_ms,
-        planned_ms=down_ms - unplanned_ms,
-        unplanned_ms=unplanned_ms,
-        outages=len(down),
-        longest_ms=max((end - start for start, end in down), default=0),
-        uncertainty_ms=_total(_within(down, _merged(span for each in parts for span in each.uncertain))),
-        at_least=bool(_within(down, _merged(span for each in parts for span in each.at_least))),
-        down_now=bool(down) and down[-1][1] == period[1],
-        unconfirmed_ms=_total(_within(down, assumed)),
-    )
-
-
-def _merged(spans: Iterable[Span]) -> list[Span]:
-    """Return the union of the spans, sorted and without overlaps. The functions below need that form."""
-    merged: list[Span] = []
-    for start, end in sorted(spans):
-        if merged and start <= merged[-1][1]:
-            merged[-1] = merged[-1][0], max(end, merged[-1][1])
-        elif start < end:
-            merged.append((start, end))
-    return merged
-
-
-def _without(spans: Sequence[Span], holes: Sequence[Span]) -> list[Span]:
-    if not holes:
-        return list(spans)
-    left, at = [], 0
-    for start, end in spans:
-        from_ms = start
-        while at < len(holes) and holes[at][0] < end:
-            left.append((from_ms, holes[at][0]))
-            from_ms = max(from_ms, holes[at][1])
-            if from_ms > end:
-                break
-            at += 1
-        left.append((from_ms, end))
-    return [(start, end) for start, end in left if start < end]
-
-
-def _within(spans: Sequence[Span], limits: Sequence[Span]) -> list[Span]:
-    if not spans or not limits:
-        return []
-    return list(spans) if spans == limits else _without(spans, _without(spans, limits))
-
-
-def _total(spans: Iterable[Span]) -> int:
-    return sum(end - start for start, end in spans)

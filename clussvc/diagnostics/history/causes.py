@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
+from clussvc.model.facts.resources.causes import ProcessExited
 from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.records import HistoryEntry, ValueChange
-from clussvc.model.sentences.events import is_exit
 from clussvc.state.object_values import PRIVATE
 
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
@@ -125,7 +125,7 @@ def _starts(states: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, bool
 
 
 def _exited_at_once(online: HistoryEntry, following: HistoryEntry) -> bool:
-    return following.at_ms - online.at_ms < STABLE_AFTER_MS and is_exit(following.record)
+    return following.at_ms - online.at_ms < STABLE_AFTER_MS and ProcessExited.occurs_in(following.record.message)
 
 
 def _private_changes(entries: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, ValueChange]]:

@@ -1,20 +1,24 @@
 """Finds the periods that this node's event history lacks, so that an empty search is not taken for a fact.
 
-Events are missing if they have expired, or if the node received a snapshot instead of them. The outage history may
+Events are missing if they have expired, or if the node received a snapshot instead of them. The outage table may
 still have the outages of such a period, but never its changes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
 
+from clussvc.model.config import Config
+from clussvc.model.facts.history import EventsMissed
 from clussvc.model.outages.availability import MissingPeriod
-from clussvc.model.records import GAP, HistoryEntry, Selection
+from clussvc.model.outages.table import TableGap
+from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, Selection
 from clussvc.model.service_log.lines import format_time
 
 GAPS_MAX: Final = 1_000
+NOTES_MAX: Final = 3
 PERIODS_MAX: Final = 5
 """The last of so many periods extends over all later ones."""
 
@@ -24,6 +28,12 @@ class ReadEvents(Protocol):
 
     def __call__(self, *, after: int, limit: int, only: Selection) -> Sequence[HistoryEntry]:
         """Return the matching events after a cursor, oldest first."""
+
+
+def gap_entry(index: int, config: Config, at_ms: int) -> HistoryEntry:
+    """Return the event which shows that this node lacks events up to that log index."""
+    gap = Record(name=GAP, message=EventsMissed(), kind="cluster", object=config.name)
+    return HistoryEntry(cursor=(index + 1) * RECORDS_PER_ENTRY_MAX - 1, at_ms=at_ms, record=gap)
 
 
 def missing_periods(read: ReadEvents, only: Selection, after: int = 0) -> list[MissingPeriod]:
@@ -63,3 +73,26 @@ def describe_periods(periods: Sequence[MissingPeriod], *, asked_others: bool = F
 def _describe_period(period: MissingPeriod) -> str:
     end = format_time(period.until_ms)
     return f"from {format_time(period.since_ms)} to {end}" if period.after else f"before {end}"
+
+
+def describe_gaps(gaps: Iterable[TableGap], since_ms: int, until_ms: int) -> list[str]:
+    """Return notes on the parts of a period for which this node's outage table lacks the rows of all subjects."""
+    missed = [gap for gap in gaps if not gap.subject and gap.until_ms > since_ms and gap.since_ms < until_ms]
+    notes = [
+        f"This node lacks the outages from {format_time(gap.since_ms)} to {format_time(gap.until_ms)}. Another node "
+        "may have them."
+        for gap in missed
+        if gap.since_ms
+    ]
+    begins_ms = max((gap.until_ms for gap in missed if not gap.since_ms), default=0)
+    beginning = [f"This node's record of outages begins at {format_time(begins_ms)}."] if begins_ms else []
+    return beginning + notes[-NOTES_MAX:]
+
+
+def describe_trimmed(gaps: Iterable[TableGap], names: Mapping[str, str], since_ms: int) -> list[str]:
+    """Return notes on the subjects whose oldest outages since then were deleted. ``names`` has them by id."""
+    return [
+        f"{names[gap.subject]} had too many outages, so those before {format_time(gap.until_ms)} were deleted."
+        for gap in gaps
+        if gap.subject in names and gap.until_ms > since_ms
+    ][-NOTES_MAX:]

@@ -1,4 +1,4 @@
-"""Finds the pauses, outages, suspensions and failovers of each node in the event history."""
+"""Finds the outages and failovers of each node in the outage table, and its pauses and suspensions in the events."""
 
 from __future__ import annotations
 
@@ -8,33 +8,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.diagnostics.history import availability
-from clussvc.diagnostics.history.event_index import EventIndex
-from clussvc.diagnostics.history.losses import SLACK_MS
-from clussvc.diagnostics.history.operations import MAINTENANCE_EVENTS
-from clussvc.diagnostics.history.outages import Outage
-from clussvc.diagnostics.history.timeline import group_outages, node_outages
+from clussvc.diagnostics.history.outages import SLACK_MS, is_planned, own_account
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.outages import Stalled
+from clussvc.model.facts.nodes.timing import NodeStalled
+from clussvc.model.facts.outages import NodeLost
+from clussvc.model.facts.resources.suspension import GroupTerminated, SuspensionEnded
+from clussvc.model.ids import GroupId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.incidents import Incident, IncidentKind, NodeIncidents
 from clussvc.model.outages.interruptions import InterruptionKind
-from clussvc.model.outages.node import NODE_OUTAGE
+from clussvc.model.outages.outage import Outage
 from clussvc.model.records import HistoryEntry
-from clussvc.model.sentences import events
 
-_STALL: Final = "node.stalled"
-_SUSPENSIONS: Final = ("group.resumed", "group.terminated")
-EVENTS: Final = (*availability.EVENTS, _STALL, *_SUSPENSIONS)
-RETAINED_EVENTS: Final = (
-    *EVENTS,
-    *MAINTENANCE_EVENTS,
-    "node.evicted",
-    "node.fenced",
-    "group.failed",
-    "resource.created",
-)
-"""The events that the outage history keeps."""
-
+EVENTS: Final = ("node.stalled", "group.resumed", "group.terminated")
 INCIDENTS_MAX: Final = 1_000
 """How many incidents of one node are listed."""
 GROUPS_MAX: Final = 10
@@ -42,15 +29,14 @@ GROUPS_MAX: Final = 10
 
 
 def node_incidents(
-    config: Config, entries: Sequence[HistoryEntry], since_ms: int, until_ms: int, began_ms: int | None = None
+    config: Config, outages: Sequence[Outage], entries: Sequence[HistoryEntry], since_ms: int, until_ms: int
 ) -> list[NodeIncidents]:
-    """Return the incidents of every node that overlap the period."""
-    index = EventIndex([entry for entry in entries if entry.record.name not in (_STALL, *_SUSPENSIONS)], began_ms)
-    failovers = _failovers(config, index)
+    """Return the incidents of every node that overlap the period. ``entries`` are the ``EVENTS``."""
+    failovers = _failovers(config, outages)
     rows = []
     for node in config.nodes.values():
         reports = [entry for entry in entries if entry.record.node == node.name]
-        absences = _absences(index, node.name)
+        absences = _in_order(_absence(outage) for outage in outages if outage.subject == str(node.id))
         incidents = [
             *absences,
             *_tolerated_pauses(node, reports, absences),
@@ -76,26 +62,13 @@ def _latest(incidents: Sequence[Incident], at_ms: int) -> Incident | None:
     return incidents[position - 1] if position else None
 
 
-def _absences(index: EventIndex, node: str) -> list[Incident]:
-    absences: list[Incident] = []
-    previous = None
-    for outage, downtime in node_outages(index, node):
-        own = (report.record for report in outage.onset.reports if report.record.name == NODE_OUTAGE)
-        record = next(own, outage.cause)
-        if record is previous:
-            # The node needed several admissions to return.
-            absences[-1] = replace(absences[-1], ended_ms=downtime.ended_ms)
-            continue
-        previous = record
-        if downtime.planned:
-            kind = IncidentKind.STOP
-        elif events.began_with_stall(record):
-            kind = IncidentKind.PAUSE
-        else:
-            kind = IncidentKind.OUTAGE
-        cause = events.with_stall_explained(record.message)
-        absences.append(Incident(kind, downtime.began_ms, downtime.ended_ms, cause))
-    return absences
+def _absence(outage: Outage) -> Incident:
+    reported = own_account(outage.cause)
+    kind = IncidentKind.PAUSE if Stalled.occurs_in(reported) else IncidentKind.OUTAGE
+    cause = f"{outage.cause}."
+    if isinstance(outage.cause, NodeLost) and outage.cause.because and reported and not outage.planned:
+        cause += f" It later reported that {reported}."
+    return Incident(IncidentKind.STOP if outage.planned else kind, outage.began_ms, outage.ended_ms, cause)
 
 
 def _tolerated_pauses(node: Node, reports: Sequence[HistoryEntry], absences: Sequence[Incident]) -> Iterator[Incident]:
@@ -108,9 +81,10 @@ def _tolerated_pauses(node: Node, reports: Sequence[HistoryEntry], absences: Seq
     yield from recorded
     known = _in_order([*absences, *recorded])
     for entry in reports:
-        if entry.record.name != _STALL:
+        if entry.record.name != "node.stalled":
             continue
-        began_ms = entry.at_ms - events.stall_ms(entry.record)
+        stall = NodeStalled.within(entry.record.message)
+        began_ms = entry.at_ms - (stall.stall_ms if stall else 0)
         before = _latest(known, entry.at_ms)
         if before is None or not _overlaps(before, began_ms - SLACK_MS, entry.at_ms):
             yield Incident(IncidentKind.PAUSE, began_ms, entry.at_ms, entry.record.message)
@@ -119,34 +93,35 @@ def _tolerated_pauses(node: Node, reports: Sequence[HistoryEntry], absences: Seq
 def _suspensions(reports: Sequence[HistoryEntry], absences: Sequence[Incident], lease_ms: int) -> Iterator[Incident]:
     for entry in reports:
         record = entry.record
-        duration_ms = events.suspension_ms(record) if record.name in _SUSPENSIONS else None
-        if duration_ms is None:
+        suspension = SuspensionEnded.within(record.message)
+        if suspension is None or (isinstance(suspension, GroupTerminated) and not suspension.duration_ms):
             continue
+        duration_ms = suspension.duration_ms
         began_ms = entry.at_ms - duration_ms
         absence = _latest(absences, began_ms)
-        if absence is not None and record.name == "group.terminated":
+        if absence is not None and isinstance(suspension, GroupTerminated):
             # The suspension may have timed out long before the node could report it.
-            began_ms = min(began_ms, absence.began_ms + max(lease_ms, events.stall_ms(record)))
+            began_ms = min(began_ms, absence.began_ms + max(lease_ms, suspension.stall_ms))
         yield Incident(IncidentKind.SUSPENSION, began_ms, began_ms + duration_ms, record.message, (record.object,), 1)
 
 
-def _failovers(config: Config, index: EventIndex) -> defaultdict[str, list[Incident]]:
+def _failovers(config: Config, outages: Iterable[Outage]) -> defaultdict[str, list[Incident]]:
     """Return the failovers by the node that the group left."""
     by_node: defaultdict[str, list[Incident]] = defaultdict(list)
-    for group in config.groups.values():
-        for outage in group_outages(config, index, group):
-            for move, ended_ms in _unplanned_moves(outage):
-                incident = Incident(IncidentKind.FAILOVER, move.at_ms, ended_ms, move.record.message, (group.name,), 1)
-                by_node[events.former_owner(move.record)].append(incident)
+    for outage in outages:
+        group = config.groups.get(GroupId(outage.parent or outage.subject))
+        if group is None or outage.assigned_ms is None or is_planned(outage):
+            continue
+        causes = {} if outage.planned else {outage.node: outage.cause}
+        if isinstance(outage.setback, NodeLost):
+            causes.setdefault(outage.setback.node, outage.setback)
+        causes.pop(outage.new_node, None)
+        for node, cause in causes.items():
+            text = f"{group.name} failed over to {outage.new_node} because {cause}."
+            by_node[node].append(
+                Incident(IncidentKind.FAILOVER, outage.assigned_ms, outage.ended_ms, text, (group.name,), 1)
+            )
     return by_node
-
-
-def _unplanned_moves(outage: Outage) -> Iterator[tuple[HistoryEntry, int | None]]:
-    """Yield each move of an unplanned outage, with the time of the next move or of the recovery."""
-    moves = [step for step in outage.steps if step.record.name == "group.moved"]
-    if moves and not outage.planned:
-        ends_ms = [*(move.at_ms for move in moves[1:]), outage.ended_ms]
-        yield from zip(moves, ends_ms, strict=True)
 
 
 def _merged(incidents: Iterable[Incident]) -> list[Incident]:

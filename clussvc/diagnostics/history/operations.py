@@ -7,12 +7,15 @@ from collections.abc import Iterable, Iterator, Set
 from dataclasses import replace
 from typing import Final
 
-from clussvc.diagnostics.history.outages import Outage
+from clussvc.diagnostics.history.outages import is_planned
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import MaintenanceSet
+from clussvc.model.facts.groups.events import GroupMoving, GroupWantedOnline
+from clussvc.model.facts.nodes.events import NodeAttributesChanged
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
+from clussvc.model.outages.outage import Outage
 from clussvc.model.records import HistoryEntry
-from clussvc.model.sentences.events import ends_maintenance, nodes_of_request, transient_attributes_in
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.state.constraints.dependencies import all_firm_providers
 from clussvc.state.instances import replicas_of, resource_instances
@@ -42,8 +45,16 @@ def describe_operation(entry: HistoryEntry) -> str:
     record = entry.record
     if record.name == ATTRIBUTES_EVENT:
         return f"{format_time(entry.at_ms)}: {record.message}"
-    what = f"{_VERBS[record.name]} {record.kind} {record.object}{nodes_of_request(record)}"
+    what = f"{_VERBS[record.name]} {record.kind} {record.object}{_nodes_of_request(record.message)}"
     return f"{record.author.who} {what} at {format_time(entry.at_ms)}{_reason(entry)}."
+
+
+def _nodes_of_request(event: str) -> str:
+    if move := GroupMoving.within(event):
+        source = f" from {move.source}" if move.source else ""
+        return "" if move.only_stops else f"{source} to {move.target or 'the best possible node'}"
+    start = GroupWantedOnline.within(event)
+    return f" on {start.node}" if start and start.node else ""
 
 
 def _reason(entry: HistoryEntry) -> str:
@@ -57,7 +68,7 @@ def describe_maintenance(group: str, outage: Outage, entries: Iterable[HistoryEn
     ``entries`` are the ``MAINTENANCE_EVENTS`` of the cluster, of the group, and of its owners.
     """
     began_ms, ended_ms = outage.failed_ms or outage.began_ms, outage.ended_ms
-    for on, off in () if outage.planned else _maintenance_periods(entries):
+    for on, off in () if is_planned(outage) else _maintenance_periods(entries):
         if (off is not None and off.at_ms <= began_ms) or (ended_ms is not None and on.at_ms >= ended_ms):
             continue
         record = on.record
@@ -75,7 +86,8 @@ def _maintenance_periods(entries: Iterable[HistoryEntry]) -> Iterator[tuple[Hist
     begun: dict[tuple[str, str], HistoryEntry] = {}
     for entry in entries:
         key = entry.record.kind, "" if entry.record.kind == "cluster" else entry.record.object
-        if not ends_maintenance(entry.record):
+        change = MaintenanceSet.within(entry.record.message)
+        if change is None or not change.has_ended:
             begun.setdefault(key, entry)
         elif key in begun:
             yield begun.pop(key), entry
@@ -98,10 +110,11 @@ def tested_attributes(config: Config, target: Group | Resource) -> set[str]:
 
 
 def about_attributes(entries: Iterable[HistoryEntry], names: Set[str]) -> Iterator[HistoryEntry]:
-    """Narrow attribute events to these names. Transient attributes are named only in the message."""
+    """Narrow attribute events to these names. Transient attributes are named only by its fact."""
     for entry in entries:
         record = entry.record
         changes = tuple(each for each in record.changes if each.name.removeprefix(ATTRIBUTE) in names)
-        listed = transient_attributes_in(record)
+        changed = NodeAttributesChanged.within(record.message)
+        listed = changed.names if changed else ()
         if changes or (not record.changes and not names.isdisjoint(listed)):
             yield replace(entry, record=replace(record, changes=changes))

@@ -1,114 +1,143 @@
-"""An outage of a group or a farm: its steps, its start and its end."""
+"""What every reader of the outage table needs to know about one row: its bounds, its subject and its cause."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.diagnostics.history.causes import configured_name
-from clussvc.diagnostics.history.losses import Onset
-from clussvc.model.outages.network import RECONNECTED
-from clussvc.model.records import HistoryEntry, Record
-from clussvc.model.sentences.events import delay_of
-from clussvc.model.sentences.resource_events import DELETED
+from clussvc.diagnostics.history.spans import Span, merged, total, without
+from clussvc.groups.autonomy.observation import online_instances
+from clussvc.model.config import Config
+from clussvc.model.facts.history import OutOfServiceNow
+from clussvc.model.facts.outages import NodeLost
+from clussvc.model.ids import GroupId
+from clussvc.model.outages.outage import Outage
+from clussvc.model.outages.table import OutageRow, OutageTable
+from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry
+from clussvc.model.service_log.lines import format_duration
+from clussvc.model.states import ResourceState
+from clussvc.model.view import LiveView
 
-NETWORK: Final = ""
-"""What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""
-FARM_HEALTH: Final = "nlb.health"
-FARM_FAILED: Final = "the health of the farm is failed"
+SLACK_MS: Final = 2_000
+"""How much two estimates of the same moment may differ, for example by the time to commit a log entry."""
+NOTABLE_MS: Final = 300
+"""Bounds that are closer together are shown as one value."""
+OWN_INDEX: Final = 2**62 // RECORDS_PER_ENTRY_MAX
+"""The index of the rows that stand for the answering node's current outage."""
 
 
-@dataclass(slots=True)
-class Outage:
-    """One outage. Its first step is its cause."""
+@dataclass(frozen=True, slots=True)
+class Account:
+    """An outage, the name under which its subject is shown, and its events as far as the event history has them."""
 
-    steps: list[HistoryEntry]
-    missing: set[str] = field(default_factory=set)
-    onset: Onset = field(default_factory=Onset)
-    failed_ms: int | None = None
-    """When a failure turned a planned outage into an unplanned one."""
-    setbacks: list[Outage] = field(default_factory=list)
-    """That failure, and each later loss of an owner, as outages of one step. A node may have failed earlier."""
-    unrecorded: list[tuple[str, int, int]] = field(default_factory=list)
-    """The node, start and end of each period in which the group may have come online without quorum to record it."""
-    doubtful_ms: int | None = None
-    """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
-    restarted_ms: int | None = None
-    """When the group last came online without quorum."""
-    is_cut: bool = False
-    """Whether a gap in the history hides its end. It then counts up to its last known step."""
+    name: str
+    row: OutageRow
+    steps: Sequence[HistoryEntry] = ()
 
     @property
-    def cause(self) -> Record:
-        """The event that began the outage."""
-        return self.steps[0].record
+    def outage(self) -> Outage:
+        """The recorded value."""
+        return self.row.outage
 
-    @property
-    def missing_resources(self) -> list[str]:
-        """The resources that are not online again. There are none if only the clients' network is missing."""
-        return sorted(self.missing - {NETWORK})
-
-    @property
-    def origin(self) -> Record:
-        """The event that names the cause. A readmission is only the end of an outage, so its report is preferred."""
-        late = self.onset.reports and (self.cause.name == "node.up" or self.onset.reports[-1].record.kind == "cluster")
-        return self.onset.reports[0].record if late else self.cause
-
-    @property
-    def summary(self) -> str:
-        """The cause as a sentence."""
-        return self.origin.message
-
-    @property
-    def began_ms(self) -> int:
-        """The start time. For a lost node that is its last sign of life, some time before the event."""
-        return self.steps[0].at_ms - self.onset.earlier_ms
-
-    @property
-    def ended_ms(self) -> int | None:
-        """The end time; None while the outage lasts."""
-        if self.missing:
-            return None
-        if self.restarted_ms is not None:
-            return max(self.restarted_ms, self.began_ms)
-        last = self.steps[-1]
-        late_ms = delay_of(last.record.because) if last.record.name == RECONNECTED else 0
-        if not late_ms:
-            return max(last.at_ms, self.began_ms)
-        online = (step.at_ms for step in reversed(self.steps) if step.record.name == "resource.online")
-        return max(last.at_ms - late_ms, next(online, 0), self.began_ms)
-
-    def uncertainty_ms(self, now_ms: int) -> int:
-        """Return how much of its beginning may not have been downtime."""
-        if self.doubtful_ms is None:
-            return self.onset.uncertainty_ms
-        return max(0, (self.doubtful_ms or self.ended_ms or now_ms) - self.began_ms)
-
-    @property
-    def planned(self) -> bool:
-        """Whether the outage began with a planned move, restart or stop, and nothing failed during it."""
-        return self.onset.planned and self.failed_ms is None
+    def events(self, name: str) -> list[HistoryEntry]:
+        """Return the steps with that name."""
+        return [step for step in self.steps if step.record.name == name]
 
 
-def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
-    """Return the periods in which no host of a farm accepted clients, from the events of its resource and instances.
-
-    A host that comes online serves until it reports otherwise, and its start causes no event of the farm's health.
-    """
-    outages: list[Outage] = []
-    for entry in sorted(entries, key=lambda each: each.cursor):
-        record, is_open = entry.record, bool(outages and outages[-1].missing)
-        if (record.name, record.because) == (FARM_HEALTH, FARM_FAILED):
-            if not is_open:
-                outages.append(Outage([entry], {NETWORK}, Onset(planned=bool(record.author.who))))
-        elif is_open and _ends_farm_outage(record, outages[-1]):
-            outages[-1].steps.append(entry)
-            outages[-1].missing.clear()
-    return outages
+def end_of(outage: Outage, now_ms: int) -> int:
+    """Return the end, or the present time while the outage lasts."""
+    return now_ms if outage.ended_ms is None else outage.ended_ms
 
 
-def _ends_farm_outage(record: Record, outage: Outage) -> bool:
-    if record.name == DELETED:
-        return record.object in (outage.cause.object, configured_name(outage.cause.object))
-    return record.name in (FARM_HEALTH, "resource.online")
+def is_planned(outage: Outage) -> bool:
+    """Return whether the outage began on request, and nothing failed during it."""
+    return outage.planned and outage.failed_ms is None
+
+
+def certain_spans(outage: Outage, ended_ms: int) -> list[Span]:
+    """Return the parts of an outage in which clients were certainly not served."""
+    span = outage.latest_ms, min(outage.earliest_end_ms or ended_ms, ended_ms)
+    if not outage.certain or span[0] >= span[1]:
+        return []
+    return without([span], merged(outage.doubts)) if outage.doubts else [span]
+
+
+def describe_length(row: OutageRow, now_ms: int) -> str:
+    """Return how long an outage has lasted, such as ``3.1 s`` or ``between 3.1 and 8.1 s``."""
+    outage = row.outage
+    ended_ms = end_of(outage, now_ms)
+    estimate = format_duration(ended_ms - outage.began_ms)
+    if row.is_unbounded:
+        return f"at least {estimate}"
+    return describe_range(total(certain_spans(outage, ended_ms)), ended_ms - outage.earliest_ms) or estimate
+
+
+def describe_range(shortest_ms: int, longest_ms: int) -> str:
+    """Return the bounds of a duration, or an empty string if they are too close to be worth showing."""
+    shortest, longest = format_duration(shortest_ms), format_duration(longest_ms)
+    if longest_ms - shortest_ms < NOTABLE_MS or shortest == longest:
+        return ""
+    if shortest == format_duration(0):
+        return f"up to {longest}"
+    unit = f" {longest.split()[-1]}"
+    return f"between {shortest.removesuffix(unit)} and {longest}"
+
+
+def node_loss(outage: Outage) -> NodeLost | None:
+    """Return the cause, if it is the loss of a node."""
+    return outage.cause if isinstance(outage.cause, NodeLost) else None
+
+
+def own_account(cause: str) -> str:
+    """Return what a node has said about its own loss; empty if it has not, or for another cause."""
+    if isinstance(cause, NodeLost):
+        return cause.reported
+    return cause.because if isinstance(cause, OutOfServiceNow) else ""
+
+
+def shown_name(config: Config, outage: Outage) -> str:
+    """Return the present name of the subject. An instance is named by its node."""
+    group = config.groups.get(GroupId(outage.parent or outage.subject))
+    if group is None:
+        return outage.name
+    return f"{group.name} on {outage.node}" if outage.parent and outage.node else group.name
+
+
+def own_outage(config: Config, view: LiveView, now_ms: int) -> OutageRow | None:
+    """Return a row for the answering node's outage, if it is in one. The table gets that only when it has ended."""
+    if view.outage_ms is None:
+        return None
+    name, began_ms = config.node_name(view.node), now_ms - view.outage_ms
+    running = (config.groups[group.instance_of or group.id].name for group in online_instances(config, view))
+    outage = Outage(
+        id="",
+        kind="node",
+        subject=str(view.node),
+        name=name,
+        node=name,
+        cause=OutOfServiceNow(node=name, since_ms=began_ms, running=tuple(running), because=view.outage_because),
+        planned=False,
+        earliest_ms=began_ms,
+        began_ms=began_ms,
+        latest_ms=began_ms,
+        ended_ms=None,
+    )
+    return OutageRow(outage=outage, began_index=OWN_INDEX, ended_index=0, index=OWN_INDEX)
+
+
+def with_own_outage(table: OutageTable, config: Config, view: LiveView, now_ms: int) -> OutageTable:
+    """Add the outage of the answering node and of the groups that it ran, unless the table has them as down."""
+    own = own_outage(config, view, now_ms)
+    if own is None:
+        return table
+    running = {instance.id for instance in online_instances(config, view)}
+    outages = [own.outage]
+    for group in config.groups_owned_by(view.node):
+        was_online = any(resource.state is ResourceState.ONLINE for resource in config.resources_of(group.id))
+        if was_online and group.id not in running:
+            parent = group.instance_of or ""
+            outages.append(replace(own.outage, kind="group", subject=group.id, name=group.name, parent=parent))
+    down = {row.outage.subject for row in table.rows if row.outage.ended_ms is None}
+    rows = (replace(own, outage=outage) for outage in outages if outage.subject not in down)
+    return replace(table, rows=(*table.rows, *rows))

@@ -9,17 +9,21 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
-from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
+from clussvc.model.facts.groups.events import FailoverWanted
+from clussvc.model.facts.nodes.links import LinkRecovered
+from clussvc.model.facts.nodes.outages import UncleanStop
+from clussvc.model.facts.outages import FarmRefused
+from clussvc.model.facts.resources.causes import ForcedFailure
 from clussvc.model.outages.network import CUT_OFF
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.outages.outage import Outage
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
-from clussvc.model.sentences.details import is_link_recovery
-from clussvc.model.sentences.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
 from clussvc.model.service_log.lines import LogLine, format_time
 
 TOGETHER_MS: Final = 2_000
+FARM_HEALTH: Final = "nlb.health"
 KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     CLUSTER_OUTAGE: (1, "was down completely", "'cluster explain NODE --last' shows what happened to each node."),
     NODE_OUTAGE: (1, "stopped without a shutdown", "Check its power supply, and its system log of that time."),
@@ -81,40 +85,48 @@ PROBLEM_CODES: Final = {
 def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
     """Skip what administrators caused on purpose, and the outages of nodes that other patterns describe."""
     entries = list(history)
-    forced = [each for each in entries if each.record.name == "resource.failed" and is_forced_failure(each.record)]
+    failures = (entry for entry in entries if entry.record.name == "resource.failed")
+    forced = [entry for entry in failures if ForcedFailure.occurs_in(entry.record.because)]
     skipped = {each.cursor for each in forced}
     for entry in entries:
         record = entry.record
         if record.name == "group.failover_wanted":
-            near = (each.record for each in forced if abs(each.at_ms - entry.at_ms) < TOGETHER_MS)
-            intended = is_forced_failure(record) or any(is_failover_for(record, each.object) for each in near)
+            near = {failure.record.object for failure in forced if abs(failure.at_ms - entry.at_ms) < TOGETHER_MS}
+            request = FailoverWanted.within(record.message)
+            intended = ForcedFailure.occurs_in(record.because) or (request is not None and request.resource in near)
         elif record.name == FARM_HEALTH:
-            intended = record.because != FARM_FAILED or bool(record.author.who)
+            intended = True  # The outage table says when a farm accepted no clients.
         elif record.name == NODE_OUTAGE:
-            intended = not is_unclean_stop(record)
+            intended = not UncleanStop.occurs_in(record.message)
         else:
             intended = entry.cursor in skipped or (record.name, record.severity) == (
                 CLUSTER_OUTAGE,
                 Severity.INFORMATION,
             )
-        if not intended:
+        if not intended and not LinkRecovered.occurs_in(record.message):
             yield entry
 
 
-def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Problem]:
-    """Search the event history and the nodes' service log ``lines`` for known patterns."""
+def _is_planned_release(line: LogLine) -> bool:
+    return line.event == "node.releasing" and line.level == "info"
+
+
+def diagnose(
+    history: Iterable[HistoryEntry], lines: Iterable[LogLine], outages: Iterable[Outage] = ()
+) -> Iterator[Problem]:
+    """Search the event history, the nodes' service log ``lines`` and the outages of farms for known patterns."""
     occurrences: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
-    kinds = {}
+    kinds = {FARM_HEALTH: "resource"}
+    for outage in outages:
+        if isinstance(outage.cause, FarmRefused) and not outage.planned:
+            occurrences[FARM_HEALTH, outage.cause.farm].append((outage.began_ms, "", f"{outage.cause}."))
     for entry in _unintended(history):
         record = entry.record
         occurrences[record.name, record.object].append((entry.at_ms, record.node, record.message))
         kinds[record.name] = record.kind
-    for line in (each for each in lines if "cursor" not in each.fields and not is_requested_stop(each.message)):
+    for line in (each for each in lines if "cursor" not in each.fields and not _is_planned_release(each)):
         occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
-    for (name, subject), events in occurrences.items():
-        times = [event for event in events if not is_link_recovery(event[2])]
-        if not times:
-            continue
+    for (name, subject), times in occurrences.items():
         threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))
         nodes, (last_ms, node, words) = {node for _, node, _ in times}, max(times)
         if name == "group.failover_wanted" and len(nodes) == 1:

@@ -12,8 +12,8 @@ from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.outages.retention import Retained
-from clussvc.model.records import GAP, HistoryEntry, Selection
+from clussvc.model.outages.table import OutageQuery, OutageTable
+from clussvc.model.records import GAP, Author, HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import format_time
 from clussvc.state.object_values import PRIVATE
@@ -22,6 +22,7 @@ QUERIES_MAX: Final = 10
 """The limit of queries for one assessment, since each may scan the whole history. Further problems lack its facts."""
 EVENTS_MAX: Final = 500
 VALUE_LENGTH_MAX: Final = 60
+_FOREVER_MS: Final = 2**62
 _REQUESTS: Final = tuple(f"{kind}.wanted_{state}" for kind in ("group", "resource") for state in ("online", "offline"))
 
 
@@ -29,10 +30,15 @@ class RecordedHistory(History):
     """The facts that this node's event history has. Use one object for one assessment."""
 
     def __init__(
-        self, config: Config, query: Callable[[Selection, int], Sequence[HistoryEntry]], group: Group | None
+        self,
+        config: Config,
+        query: Callable[[Selection, int], Sequence[HistoryEntry]],
+        group: Group | None,
+        outages: Callable[[OutageQuery], OutageTable],
     ) -> None:
         """Read events, oldest first, with ``query``. With a group, read only those that concern it."""
         self._config, self._query = config, query
+        self._outages = outages
         self._names = None if group is None else frozenset(related_names(config, group))
         self._results: dict[Selection, Sequence[HistoryEntry]] = {}
 
@@ -54,11 +60,19 @@ class RecordedHistory(History):
         members = [one for each in resources for one in self._with_parent(each)]
         names = [name for each in members for name in (each.name, self._config.groups[each.group].name)]
         # A gap is an event of the cluster. If it comes last, it may hide a later request.
-        requests = Retained(objects=(*dict.fromkeys(names), self._config.name), names=(*_REQUESTS, GAP), newest=True)
+        objects = (*dict.fromkeys(names), self._config.name)
+        requests = Selection(objects=objects, names=(*_REQUESTS, GAP), newest=True)
         for last in self._read(names, requests, 1):
-            author = last.record.author
-            if author.who and last.record.name.endswith("offline"):
-                return f"by {author.who} at {format_time(last.at_ms)} ({author.why or 'no reason was given'})"
+            return _by(last.record.author, last.at_ms) if last.record.name.endswith("offline") else ""
+        return self._taken_offline_by(members[0].group) if members and requests in self._results else ""
+
+    def _taken_offline_by(self, group: str) -> str:
+        """Return the author of a group's last stop from the outage table, which outlasts the events."""
+        table = self._outages(OutageQuery(subjects=(group,), since_ms=_FOREVER_MS))
+        for last in table.changes[-1:]:
+            is_known = all(gap.until < last.index for gap in table.gaps)
+            if is_known and (last.change.before, last.change.after) == ("in-service", "offline"):
+                return _by(last.author, last.change.at_ms)
         return ""
 
     def suspected_change(self, resource: Resource) -> SuspectedChange | None:
@@ -81,3 +95,7 @@ class RecordedHistory(History):
         starts = [at for at, each in enumerate(entries) if each.record.name == "resource.online"]
         changes = (one for each in entries[starts[-1] :] for one in each.record.changes) if starts else ()
         return next((each.old for each in changes if each.name == PRIVATE + name and not each.partial), None)
+
+
+def _by(author: Author, at_ms: int) -> str:
+    return f"by {author.who} at {format_time(at_ms)} ({author.why or 'no reason was given'})" if author.who else ""

@@ -14,7 +14,7 @@ from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import compact_offline, initialize_offline
-from clussvc.diagnostics.history.states import gap_entries, gap_entry
+from clussvc.diagnostics.history.coverage import gap_entry
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.migrations.start.detection import conversion_directory, has_earlier_database
 from clussvc.migrations.start.peers import State
@@ -67,7 +67,7 @@ def keep(file: NodeConfig, bootstrap: Bootstrap, stored: StoredNode) -> Bootstra
             image=codec.encode_config(stored.config),
         )
     if has_earlier_database(file):
-        _save(file, stored.index, stored.config, gap_entries(stored.index, stored.config, _now_ms()))
+        _save(file, stored.index, stored.config, [gap_entry(stored.index, stored.config, _now_ms())])
     return finish(file, bootstrap)
 
 
@@ -108,7 +108,7 @@ def save_state(file: NodeConfig, state: State, stored: StoredNode, replay: Repla
     if before is not None and before.level < LEVEL_MIN and state.config.level == LEVEL_MAX:
         entries += history_entries(state.index, _now_ms(), upgrade(before, built_in_declarations()).records)
     if not is_whole or before is None or list(before.recent) != list(state.config.recent):
-        entries += gap_entries(state.index, state.config, _now_ms())
+        entries.append(gap_entry(state.index, state.config, _now_ms()))
     _save(file, state.index, state.config, entries)
 
 

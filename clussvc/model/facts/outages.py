@@ -68,9 +68,11 @@ class FarmRefused(Fact, code="outage-farm"):
     """The hosts of a load-balanced farm ran, but none of them accepted clients."""
 
     farm: str
+    because: Text = ""
+    """The problem of the first host."""
 
     def wording(self) -> str:
-        return f"no host of {self.farm} accepted clients"
+        return f"no host of {self.farm} accepted clients" + (f" ({self.because.rstrip('.')})" if self.because else "")
 
 
 class DeletedInService(Fact, code="outage-deleted"):

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from clussvc.model.facts.fact import Text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -12,7 +16,7 @@ class GroupAvailability:
     name: str
     percent: float | None
     covered_ms: int
-    """The part of the period in which the group existed and the history shows its state."""
+    """The part of the period in which the group existed and the outage table has its state."""
     offline_ms: int
     """The part of the covered time in which it was not meant to run."""
     planned_ms: int
@@ -20,12 +24,15 @@ class GroupAvailability:
     outages: int
     longest_ms: int
     uncertainty_ms: int
-    """How much shorter the downtime may have been, after a power loss or a network fault that cannot be located."""
+    """How much shorter the downtime may have been."""
     at_least: bool
-    """Whether an outage may have begun earlier than the history shows."""
+    """Whether an outage may have begun noticeably earlier than its estimate."""
     down_now: bool
     unconfirmed_ms: int = 0
     """The downtime that is only assumed, because the answering node has no quorum and other nodes may run the group."""
+    min_down_ms: int = 0
+    max_down_ms: int = 0
+    """The bounds of the planned and the unplanned downtime together."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,7 +52,7 @@ class Downtime:
     began_ms: int
     ended_ms: int | None
     planned: bool
-    cause: str
+    cause: Text
     uncertainty_ms: int = 0
     """How much later it may have begun."""
     at_least: bool = False
@@ -54,6 +61,13 @@ class Downtime:
     """The code of the problem that began it, as status reported it then."""
     object: str = ""
     """The object of that problem."""
+    earliest_ms: int = 0
+    latest_ms: int = 0
+    """The bounds of its start."""
+    node: str = ""
+    """The node that failed to serve."""
+    facts: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """The code and the fields of the cause, in JSON."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,3 +77,5 @@ class TimelineRow:
     kind: str
     name: str
     gaps: list[Downtime]
+    instance_of: str = ""
+    """The parallel group, if this is an instance."""

@@ -57,5 +57,11 @@ class Ledger:
     deleted: Mapping[GroupId, DeletedGroup] = field(default_factory=dict)
     """The latest groups that were deleted. They keep their tracks, for an undo and for a loss that is noticed later."""
 
+    @property
+    def open(self) -> tuple[Outage, ...]:
+        """The outages that are in progress."""
+        tracks = (*self.nodes.values(), *self.groups.values())
+        return tuple(outage for track in tracks for outage in track.outages[-1:] if outage.ended_ms is None)
+
 
 EMPTY_LEDGER: Final = Ledger()

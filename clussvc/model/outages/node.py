@@ -17,16 +17,6 @@ CLUSTER_OUTAGE: Final = "cluster.outage"
 SIGN_OF_LIFE_MS: Final = 5_000
 """The interval at which a service writes its sign of life. A start that is this uncertain is only an estimate."""
 
-POWER_LOSS: Final = "it lost power or was reset"
-WATCHDOG_RESET: Final = "its watchdog reset it"
-SERVICE_EXIT: Final = "its cluster service exited without a shutdown"
-UNCLEAN_STOPS: Final = (POWER_LOSS, WATCHDOG_RESET, SERVICE_EXIT)
-
-STOPPED_EARLIER: Final = "; it may have been out of service for longer"
-"""Ends the reason of ``node.down`` if the silence did not begin while the node was known to serve. Stored events are
-matched against this text.
-"""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenOutage:
@@ -40,8 +30,3 @@ class OpenOutage:
     planned: bool = False
     crashed: bool = False
     """The previous service process ended without a shutdown."""
-
-
-def with_times(because: str, duration_ms: int, uncertainty_ms: int) -> str:
-    """Return the reason of an outage event. It ends with the exact times, in a format that must not change."""
-    return f"{because} (duration {duration_ms} ms, uncertainty {uncertainty_ms} ms)"

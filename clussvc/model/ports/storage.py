@@ -9,6 +9,7 @@ from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.model.config import Config
+    from clussvc.model.outages.table import EntryOutages, OutageQuery, OutageTable
 
 
 class ConfigStore(Protocol):
@@ -20,11 +21,16 @@ class ConfigStore(Protocol):
         Raises ClusterError(``database-damaged``), which names the file and the remedy.
         """
 
-    def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
-        """Store a configuration and the events up to its index in one transaction. Older indexes are ignored."""
+    def save(
+        self, index: int, config: Config, entries: Sequence[HistoryEntry], outages: Sequence[EntryOutages] | None = None
+    ) -> None:
+        """Store a configuration with the events and outages up to its index, atomically. Older indexes are ignored."""
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Return up to ``limit`` (1..1000) events with a cursor greater than ``after``, oldest first."""
+
+    def outages(self, query: OutageQuery) -> OutageTable:
+        """Return a part of the outage table."""
 
     def last_cursor(self) -> int:
         """Return the cursor of the newest event, or 0 if there is none."""

@@ -60,6 +60,7 @@ from clussvc.consensus.transport.wire import FrameKind
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
+from clussvc.migrations.history.replies import with_event_facts
 from clussvc.migrations.sentences.resources import READINESS_PROBLEM
 from clussvc.migrations.sentences.secrets import without_quoted_secrets
 from clussvc.migrations.sentences.translation import read_text
@@ -172,6 +173,8 @@ class NodeQueries:
                 return {"silent": "its service is stopped"}
             reason = f"it sends heartbeats, but does not answer on TCP port {node.port} ({error_text(error)})"
             return {"silent": reason, "no_reply": isinstance(error, OSError)}
+        if question["topic"] == "history":
+            answer = dict(with_event_facts(answer))
         least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
         # Report no offset if the clocks may agree, since one direction of the round trip may have been slower.
         return {**answer, "ahead_ms": 0 if least_ms <= 0 <= most_ms else (least_ms + most_ms) // 2}

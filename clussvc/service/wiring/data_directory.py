@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.consensus.database.store import SqliteConfigStore
+from clussvc.migrations.history.conversion import HistoryConversion
 from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -14,6 +15,7 @@ from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.setup.bootstrap import Bootstrap, next_boot, read_initial_snapshot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import RollbackDetector
+from clussvc.system.syscalls import wall_ms
 
 
 class DataDirectory:
@@ -24,6 +26,8 @@ class DataDirectory:
         self._node_config = file
         self.database = SqliteConfigStore(file.database)
         stored = self.database.load()
+        self.history_conversion = HistoryConversion(self.database, stored, wall_ms())
+        saved_index = stored[0] if stored else 0
         self.rollback = RollbackDetector(file)
         self.watch = DataDirWatch(file.data / "lock", self._handle_loss)
         self.boot = self._next_boot(stored) if handover is None else self._continued_boot(stored, handover)
@@ -31,6 +35,8 @@ class DataDirectory:
             # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
             # not use it.
             stored = read_initial_snapshot(file, bootstrap.quorum)
+            if stored is not None and stored[0] > saved_index:
+                self.database.open_gap(saved_index, stored[0], wall_ms())
         if stored is not None and stored[1].level < FACTS_LEVEL:
             stored = stored[0], as_of_level_4(stored[1])
         self.stored = stored

@@ -271,7 +271,7 @@ class Parts:
         file = self._node_config
         self.administration = Administration(file, self.backend, self._clock)
         self.agents = AgentServer(self.backend, file.run)
-        self.gap_filler = GapFiller(self.backend, self.data.database.fill_gap)
+        self.gap_filler = GapFiller(self.backend, self.data.database.fill_gap, self.data.history_conversion.step)
         round_trips = self.heartbeats.round_trips
         of_quorum = QuorumQueries(
             self.backend, file, self._witness_writer, lambda: round_trips.medians_ms(self._clock.now_ms())

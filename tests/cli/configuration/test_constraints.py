@@ -10,7 +10,8 @@ from clussvc.admin.document import document_of
 from clussvc.admin.metrics.status import health_families
 from clussvc.admin.restore import steps
 from clussvc.admin.views.health import assess
-from clussvc.diagnostics.history.replay import GroupHistory
+from clussvc.model.facts.outages import StoppedToMove
+from clussvc.model.outages.table import OutageQuery
 from clussvc.state.updates import RestartResources, SetResourceProperties
 from cluster_cli.commands.administration.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster
@@ -149,8 +150,10 @@ def test_a_dependent_does_not_start_a_database_that_is_being_restored(cluster):
 def test_the_outage_of_a_dependent_is_planned_only_if_that_of_its_provider_is(shop):
     shop("group DB /moveto:NODE3")
     shop.access.kill("NODE3")
-    outages = GroupHistory(["WEB"], ["IP", "APP"], shop.access.history(after=0, limit=1_000)).outages
-    assert [("group.stopping", True), ("group.stopping", False)] == [(one.cause.name, one.planned) for one in outages]
+    rows = shop.access.outages(OutageQuery(subjects=(shop.group("WEB").id,))).rows
+    assert [(StoppedToMove, True), (StoppedToMove, False)] == [
+        (type(row.outage.cause), row.outage.planned) for row in rows
+    ]
     assert "it depends on DB" in shop("explain WEB /last")
 
 

@@ -1,32 +1,24 @@
 """``cluster availability`` after resources and groups have been moved or deleted."""
 
 import csv
-from dataclasses import replace
 
 import pytest
 
 from clussvc.admin.handlers import insight
 from tests.cli.configuration.test_restore import APPLICATION, cluster
+from tests.cli.fake_access import START_MS
 
 __all__ = ["cluster"]
 
 
 @pytest.fixture
 def shop(cluster, monkeypatch):
-    """WEB has had one failover. The events are a second apart, and the last was about an hour ago."""
+    """WEB has had one failover. The log entries are a second apart, and the last was about an hour ago."""
+    monkeypatch.setattr(insight, "wall_ms", lambda: START_MS + 3_600_000)
     cluster.access.planned = True
     cluster(f"res IP /create /group:WEB {APPLICATION}", "res APP /adddep:IP", "group WEB /online")
     cluster("group WEB /moveto:NODE3")
     cluster.access.kill("NODE3")
-    read = cluster.access.history
-    now_ms = insight.wall_ms()
-
-    def history(**query):
-        for position, entry in enumerate(cluster.access._history):
-            cluster.access._history[position] = replace(entry, at_ms=now_ms - 3_600_000 + 1_000 * position)
-        return read(**query)
-
-    monkeypatch.setattr(cluster.access, "history", history)
     return cluster
 
 

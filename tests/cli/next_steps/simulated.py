@@ -9,6 +9,7 @@ from clussvc.model.records import EVERYTHING, NOBODY, HistoryEntry
 from clussvc.state.updates import SetResourceWarning
 from tests.cli.fake_access import FakeAccess
 from tests.simulation.components.scheduler import WALL_START_MS
+from tests.simulation.recorded_outages import outage_table
 from tests.simulation.world import World
 
 STEP_MS = 50
@@ -92,6 +93,9 @@ class SimulatedAccess(FakeAccess):
     def history(self, *, after, limit, wait_ms=0, only=EVERYTHING):
         self.world.run_for(min(wait_ms, STEP_MS))
         return super().history(after=after, limit=limit, only=only)
+
+    def outages(self, query):
+        return outage_table(self.world).read(query)
 
     def wait_for_index(self, index, timeout_ms):
         core = self.world.node(self.here).core

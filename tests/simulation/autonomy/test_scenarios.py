@@ -3,17 +3,15 @@
 import pytest
 
 from clussvc.core.resources import LocalResources
-from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.groups.autonomy import held, permits
 from clussvc.groups.autonomy.held import HeldInstances
 from clussvc.groups.owner.owned_groups import OwnedGroups
 from clussvc.groups.resources.monitor_pool import MonitorPool
-from clussvc.model.records import HistoryEntry
 from clussvc.state import updates
-from clussvc.state.apply.entry import apply
 from tests.simulation.autonomy.scenario import FARM, SERVER, SETTLE_MS, FarmWorld, Scenario
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import broken_by
+from tests.simulation.recorded_outages import recorded_outages
 
 ALL = {"n1", "n2", "n3"}
 
@@ -47,15 +45,8 @@ def test_a_cut_off_host_keeps_running_and_has_no_outage():
     world.run_for(SETTLE_MS)
 
     assert world.starts == starts
-    config, events = None, []
-    for proposal, _, _ in world.entries:
-        applied = apply(config, proposal)
-        config = applied.config
-        for record in applied.records:
-            events.append(HistoryEntry(cursor=len(events), at_ms=proposal.at_ms, record=record))
     instance = instance_on(world, "n3")
-    history = GroupHistory([instance.name], [resource.name for resource in config.resources_of(instance.id)], events)
-    assert (len(history.online), history.outages) == (2, [])
+    assert [] == [outage for outage in recorded_outages(world) if outage.subject == instance.id]
 
 
 def test_a_missed_change_restarts_the_instance_when_it_returns():

@@ -26,7 +26,9 @@ from clussvc.state.updates import (
     SetGroupProperties,
     SetPreferredOwners,
 )
+from tests.simulation.components.scheduler import WALL_START_MS
 from tests.simulation.mutations.base import broken_by
+from tests.simulation.recorded_outages import recorded_outages
 from tests.simulation.world import World
 
 NAMES = ("n1", "n2", "n3")
@@ -215,7 +217,9 @@ def test_the_incidents_show_pauses_suspensions_failovers_and_stops():
         world.stop_service(world.online_on(group))
         world.run_for(3_000)
 
-        first, *others = node_incidents(world.config, world.status.events, paused_ms, world.now_ms)
+        events = [replace(entry, at_ms=WALL_START_MS + entry.at_ms) for entry in world.status.events]
+        period = WALL_START_MS + paused_ms, WALL_START_MS + world.now_ms
+        first, *others = node_incidents(world.config, recorded_outages(world), events, *period)
 
         assert [incident.kind for incident in first.incidents] == [
             "pause",
@@ -224,7 +228,7 @@ def test_the_incidents_show_pauses_suspensions_failovers_and_stops():
             "suspension",
             "failover",
         ]
-        assert first.incidents[0].began_ms == pytest.approx(paused_ms, abs=200)
+        assert first.incidents[0].began_ms == pytest.approx(period[0], abs=200)
         assert first.incidents[1].groups == ("WEB",)
         assert [incident.kind for node in others for incident in node.incidents] == ["stop"]
 

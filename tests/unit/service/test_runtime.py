@@ -45,7 +45,7 @@ class SlowStore:
     def load(self) -> tuple[int, Config] | None:
         return None
 
-    def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
+    def save(self, index: int, config: Config, entries: Sequence[HistoryEntry], outages: object = None) -> None:
         if self.failures:
             raise self.failures.pop(0)
         self.saved.append((index, [one.cursor for one in entries]))

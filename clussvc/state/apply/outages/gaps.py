@@ -111,7 +111,8 @@ def record_farm(recording: Recording, parent: Group, *, may_begin: bool) -> None
     if failed is None:
         editor.restore(FARM, at_ms, at_ms)
     elif FARM not in editor.track.impairments:
-        cause = FarmRefused(farm=failed.resource.name)
+        of_hosts = (problem.cause for host in failed.hosts for problem in host.problems)
+        cause = FarmRefused(farm=failed.resource.name, because=next(of_hosts, ""))
         editor.impair(FARM, editor.outage(cause, "", (at_ms,) * 3, planned=recording.proposal.author != NOBODY))
 
 

@@ -3,10 +3,11 @@
 import pytest
 
 from clussvc.diagnostics.history.causes import likely_cause
+from clussvc.model.facts.resources.causes import ProcessExited
 from clussvc.model.records import Author, HistoryEntry, Record, ValueChange
 from clussvc.state.object_values import PRIVATE
 
-FAILURES = {"failed": "port 5432 is taken", "exited": "process 7 (app) ended with exit status 1"}
+FAILURES = {"failed": "port 5432 is taken", "exited": ProcessExited(pid=7, program="app", status=1)}
 
 
 def record(word):

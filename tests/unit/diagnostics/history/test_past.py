@@ -10,7 +10,7 @@ from clussvc.model.service_log.lines import LogLine
 
 
 def line(second, event, rest="because=why", node="A"):
-    return LogLine(at_ms=1_000 * second, node=node, level="info", event=event, rest=rest)
+    return LogLine(at_ms=1_000 * second, node=node, level="warning", event=event, rest=rest)
 
 
 @pytest.mark.parametrize(

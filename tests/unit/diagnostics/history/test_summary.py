@@ -2,12 +2,13 @@
 
 import pytest
 
-from clussvc.admin.handlers.support.evidence import EvidenceCollector
-from clussvc.diagnostics.history.outages import Outage
+from clussvc.admin.handlers.support.evidence import _from_own_log
 from clussvc.diagnostics.history.past import describe_outage, preceding_changes
-from clussvc.diagnostics.history.replay import GroupHistory
+from clussvc.model.facts.nodes.down import Excluded
+from clussvc.model.facts.outages import NodeLost
 from clussvc.model.records import Author, HistoryEntry, Record, ValueChange
 from clussvc.state.object_values import PRIVATE
+from tests.unit.migrations.history.events import accounts, with_facts
 
 APP = {"kind": "resource", "object": "App"}
 MISSING = "can't open file '/opt/new/app.py'"
@@ -37,13 +38,13 @@ def moved(node):
 
 
 def history(*records):
-    return [HistoryEntry(cursor=n, at_ms=600_000 * n, record=record) for n, record in enumerate(records, 1)]
+    return [HistoryEntry(cursor=1_000 * n, at_ms=600_000 * n, record=record) for n, record in enumerate(records, 1)]
 
 
 def summary(*records):
     entries = history(*records)
-    outage = GroupHistory(["WEB"], ["App"], entries).outages[-1]
-    return "\n".join([*describe_outage("WEB", outage, entries[-1].at_ms), *preceding_changes("WEB", outage, entries)])
+    account = accounts(entries)[-1]
+    return "\n".join([*describe_outage(account, entries[-1].at_ms), *preceding_changes(account, with_facts(entries))])
 
 
 OFFLINE = Record(name="resource.offline", message="", node="A", **APP)
@@ -84,8 +85,8 @@ def test_a_change_that_worked_is_otherwise_not_blamed(records):
 @pytest.mark.parametrize(
     ("later", "ending"),
     [
-        ((), "Undo: cluster config undo 2"),
-        ((changed("/opt/new", "/opt/old"), online("A")), "Event 5 has undone this."),
+        ((), "Undo: cluster config undo 2000"),
+        ((changed("/opt/new", "/opt/old"), online("A")), "Event 5000 has undone this."),
         ((changed("/opt/new", "/opt/fixed"), online("A")), "It has been changed again since."),
     ],
     ids=["in effect", "reverted", "replaced"],
@@ -95,6 +96,6 @@ def test_an_undo_is_offered_only_for_a_cause_that_is_in_effect(later, ending):
 
 
 def test_an_excluded_node_is_not_suspected_of_a_crash():
-    outage = Outage(history(down("A", "it was excluded, because heartbeats from B to A are lost")))
-    (sentence,) = EvidenceCollector._from_own_log(outage, {})
+    outage = accounts(history(online("A"), down("A")))[0].outage
+    (sentence,) = _from_own_log(outage, NodeLost(node="A", because=Excluded(cause="heartbeats are lost")), {})
     assert sentence.startswith("A was still running when it was excluded")

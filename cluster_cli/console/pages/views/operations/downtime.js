@@ -120,7 +120,7 @@ function availabilityCard({ groups, notes }, period) {
 function outagesCard({ rows }, nowMs) {
   const all = rows.flatMap((row) => row.gaps.map((gap) => [row, gap])).sort(([, a], [, b]) => b.began_ms - a.began_ms);
   const line = ([row, gap]) => [
-    h("span", h("bdi", row.name), h("span.muted", ` ${row.kind}`)),
+    h("span", h("bdi", row.instance_of ? `${row.instance_of} on ${gap.node}` : row.name), h("span.muted", ` ${row.kind}`)),
     moment(gap.began_ms),
     h("span.nowrap", lengthText(gap, nowMs)),
     gap.ended_ms === null ? badge("Ongoing", "bad") : gap.planned ? badge("Planned") : badge("Unplanned", "bad"),

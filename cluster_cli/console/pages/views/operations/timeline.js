@@ -18,8 +18,11 @@ const SECTIONS = { cluster: "Cluster", node: "Nodes", group: "Groups" };
 
 // The length of an outage, with what is known about its accuracy.
 export function lengthText(gap, nowMs) {
-  const text = duration(Math.max((gap.ended_ms ?? nowMs) - gap.began_ms, 0));
-  return `${gap.at_least ? "at least " : gap.uncertainty_ms >= SECOND ? "up to " : ""}${text}`;
+  const since = (ms) => Math.max((gap.ended_ms ?? nowMs) - ms, 0);
+  const [least, most] = [gap.latest_ms, gap.earliest_ms].map((ms) => duration(since(ms)));
+  if (gap.at_least && gap.earliest_ms === gap.began_ms) return `at least ${most}`;
+  if (gap.latest_ms - gap.earliest_ms < SECOND || least === most) return duration(since(gap.began_ms));
+  return since(gap.latest_ms) ? `${least} to ${most}` : `up to ${most}`;
 }
 
 export function explainOutage({ kind, name }, gap, nowMs) {

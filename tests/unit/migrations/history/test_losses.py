@@ -4,10 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.history.losses import find_onsets
-from clussvc.model.outages.node import POWER_LOSS, with_times
-from tests.unit.diagnostics.history.test_outages import history
+from clussvc.migrations.history.losses import find_onsets
+from tests.unit.migrations.history.events import (
+    history,
+    with_times,
+)
 
+RESET = "it lost power or was reset"
 SILENT = (200, "node.down", "A", "no heartbeat for 1000 ms")
 
 
@@ -19,7 +22,7 @@ def began_ms(entries):
 
 def cluster_outage(from_s, until_s):
     """Return the events with which B reports a power loss of the whole cluster."""
-    because = with_times(POWER_LOSS, 1_000 * (until_s - from_s), 5_000)
+    because = with_times(RESET, 1_000 * (until_s - from_s), 5_000)
     return [
         (until_s, "node.up", "B"),
         (until_s, "node.outage", "B", because),
@@ -28,7 +31,7 @@ def cluster_outage(from_s, until_s):
 
 
 @pytest.mark.parametrize(
-    "sign_of_life", [(106, "resource.online", "App"), (106, "node.outage", "A", with_times(POWER_LOSS, 1_000, 0))]
+    "sign_of_life", [(106, "resource.online", "App"), (106, "node.outage", "A", with_times(RESET, 1_000, 0))]
 )
 def test_a_cluster_outage_does_not_date_the_loss_of_a_node_that_ran_after_it(sign_of_life):
     assert began_ms(history((101, "node.up", "A"), *cluster_outage(100, 105), sign_of_life, SILENT)) == 199_000
@@ -51,14 +54,14 @@ def test_a_node_that_learns_late_of_its_admission_does_not_backdate_its_outage()
 
 @pytest.mark.parametrize("offset_ms", [-3_600_000, 3_600_000])
 def test_the_clock_of_the_reporting_node_has_no_effect(offset_ms):
-    *entries, report = history((200, "node.up", "A"), (200, "node.outage", "A", with_times(POWER_LOSS, 50_000, 0)))
+    *entries, report = history((200, "node.up", "A"), (200, "node.outage", "A", with_times(RESET, 50_000, 0)))
     assert began_ms([*entries, replace(report, at_ms=report.at_ms + offset_ms)]) == 150_000
 
 
 @pytest.mark.parametrize(("reporters", "expected_ms"), [("AB", (10_000, 0)), ("A", (50_000, 40_000))])
 def test_an_admission_that_commits_late_does_not_backdate_the_outage(reporters, expected_ms):
     """The power fails at 190 s. Without a second report, the clock of A may be 40 s ahead instead."""
-    reports = [(240, "node.outage", node, with_times(POWER_LOSS, 50_000, 0)) for node in reporters]
+    reports = [(240, "node.outage", node, with_times(RESET, 50_000, 0)) for node in reporters]
     entries = history((200, "node.up", "A"), (200, "node.up", "B"), *reports)
     onset = find_onsets(entries)[next(entry.cursor for entry in entries if entry.at_ms == 200_000)]
     assert expected_ms == (onset.earlier_ms, onset.uncertainty_ms)
@@ -69,7 +72,7 @@ READMITTED_TWICE = [(200, "node.up", "B"), (200, "node.up", "A"), (201, "node.up
 
 
 def reports(node, duration_ms, uncertainty_ms):
-    because = with_times(POWER_LOSS, duration_ms, uncertainty_ms)
+    because = with_times(RESET, duration_ms, uncertainty_ms)
     return [(201, "node.outage", node, because), (201, "cluster.outage", "X", because, node)]
 
 
@@ -86,5 +89,5 @@ def test_the_report_of_the_next_outage_does_not_date_a_loss(reporter):
 
 def test_a_report_dates_a_loss_after_which_the_first_admission_failed():
     down = (200, "node.down", "A", "it has stopped all its resources, and fence device P is still powering it off")
-    report = (202, "node.outage", "A", with_times(POWER_LOSS, 6_000, 5_000))
+    report = (202, "node.outage", "A", with_times(RESET, 6_000, 5_000))
     assert began_ms(history(down, (201, "node.up", "A"), (202, "node.up", "A"), report)) == 196_000

@@ -5,19 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from clussvc.diagnostics.history import states
-from clussvc.diagnostics.history.losses import find_onsets
-from clussvc.diagnostics.history.membership import Membership
-from clussvc.diagnostics.history.names import Renames
-from clussvc.diagnostics.history.outages import Outage, farm_outages
-from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.model.config import Config
-from clussvc.model.objects.groups import Group
-from clussvc.model.objects.resources import Resource
-from clussvc.model.outages.retention import STATE
+from clussvc.migrations.history import states
+from clussvc.migrations.history.losses import find_onsets
+from clussvc.migrations.history.membership import Membership
+from clussvc.migrations.history.names import Renames
+from clussvc.migrations.history.replay import GroupHistory
+from clussvc.migrations.history.sentences import STATE, former_owner
+from clussvc.migrations.history.subjects import GroupSubject
 from clussvc.model.records import HistoryEntry
-from clussvc.model.sentences.events import former_owner
-from clussvc.state.resources.client_networks import client_network_of
 
 
 class EventIndex:
@@ -38,10 +33,6 @@ class EventIndex:
     def events_of(self, kind: str, names: Iterable[str]) -> list[HistoryEntry]:
         """Return the events of these objects, in order for each of them."""
         return [each for name in names for each in self._of.get((kind, name), ())]
-
-    def names(self, kind: str, present: Iterable[str]) -> set[str]:
-        """Return the given names together with the objects' former names."""
-        return self._membership.renames.names(kind, present)
 
     def history(
         self,
@@ -64,33 +55,18 @@ class EventIndex:
         # The cluster's events come first, so that a gap precedes the state at the same cursor.
         entries = [*self.events_of("cluster", [""]), *own, *self.events_of("node", nodes)]
         entries.sort(key=lambda entry: entry.cursor)
-        return GroupHistory(names, resources, entries, self.onsets, addresses, period=(self._began_ms, 0))
+        return GroupHistory(names, resources, entries, self.onsets, addresses, self._began_ms)
 
-    def own_events(self, config: Config, group: Group, kind: str) -> list[HistoryEntry]:
+    def own_events(self, group: GroupSubject, kind: str) -> list[HistoryEntry]:
         """Return the events of the group itself, or those of its resources while they were in it."""
-        members = self._membership.of(config, group)
+        members = self._membership.members(group.name, group.resources, group.instance)
         return members.select(self.events_of(kind, members.names(kind)))
-
-    def farm_outages(self, config: Config, group: Group) -> list[Outage]:
-        """Return the periods in which no instance of a parallel group accepted clients, if it is a farm."""
-        instances = config.instances_of(group.id)
-        parts = (group, *instances) if instances else ()
-        return farm_outages(entry for part in parts for entry in self.own_events(config, part, "resource"))
-
-
-def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, list[str]]:
-    """Return the names of the address resources among these, by the name of their client network."""
-    found: dict[str, list[str]] = {}
-    for resource in resources:
-        if (network := client_network_of(config, resource)) is not None:
-            found.setdefault(network.name, []).append(resource.name)
-    return found
 
 
 def addresses_by_network(
     present: Mapping[str, Collection[str]], own: Iterable[HistoryEntry], renames: Renames
 ) -> dict[str, Collection[str]]:
-    """Extend the result of :func:`client_networks` by former names, and by the addresses in the group's states.
+    """Extend the addresses of each network by former names, and by the addresses in the group's states.
 
     All names of one network share one collection.
     """

@@ -12,21 +12,20 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.diagnostics.history.names import Renames
-from clussvc.model.config import Config
-from clussvc.model.objects.groups import INSTANCE_SIGN, Group
-from clussvc.model.outages.retention import STATE
-from clussvc.model.records import GAP, HistoryEntry, Record
-from clussvc.model.sentences.events import former_names
-from clussvc.model.sentences.resource_events import (
+from clussvc.migrations.history.names import Renames
+from clussvc.migrations.history.sentences import (
     CREATED,
     DELETED,
     MOVED,
+    STATE,
     affected_resources,
     excepted_instances,
+    former_names,
     group_joined,
     group_left,
 )
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.records import GAP, HistoryEntry, Record
 
 KINDS: Final = ("group", "resource")
 _RENAMES: Final = ("group.renamed", "resource.renamed")
@@ -57,11 +56,6 @@ class Members:
         """Return whether a name belonged to the group at that cursor."""
         kind, name = key
         return name.endswith(self.suffix) and self._covers((kind, name.removesuffix(self.suffix)), cursor)
-
-    def always_had(self, key: Key) -> bool:
-        """Return whether one of the group's names has never belonged to another."""
-        kind, name = key
-        return self.periods[kind, name.removesuffix(self.suffix)] == [-1, _NOW]
 
     def _covers(self, key: Key, cursor: int) -> bool:
         return bisect_left(self.periods.get(key, ()), cursor) % 2 == 1
@@ -161,7 +155,3 @@ class Membership:
             for key, after, until in (*held, *unchanged):
                 periods[key] += after, until
         return Members({key: sorted(cursors) for key, cursors in periods.items()}, suffix)
-
-    def of(self, config: Config, group: Group) -> Members:
-        """Return the members of a group or an instance."""
-        return self.members(group.name, (resource.name for resource in config.resources_of(group.id)), group.instance)

@@ -1,31 +1,34 @@
 """Outages with more than one cause: a later loss of quorum, several moves, maintenance mode. Times are in seconds."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
 from clussvc.diagnostics.history.absences import describe_missing_nodes
-from clussvc.diagnostics.history.availability import availability
-from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.operations import describe_maintenance
 from clussvc.diagnostics.history.past import describe_node_loss, describe_outage, outage_steps, preceding_changes
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.outages.node import with_times
+from clussvc.model.facts.nodes.outages import OutageThenReboot, Stalled, WatchdogReset
+from clussvc.model.facts.nodes.releasing import VotesMissing
 from clussvc.model.records import Author, ValueChange
 from clussvc.model.reports import outcome_unknown
-from clussvc.model.states import ResourceState
-from clussvc.model.voting.missing_votes import describe_missing_votes
-from tests.unit.diagnostics.history.test_outages import BACK, figures, history
 from tests.unit.diagnostics.history.test_past import line
+from tests.unit.migrations.history.events import (
+    BACK,
+    accounts,
+    figures,
+    history,
+    table,
+    with_facts,
+    with_times,
+)
 
 CRASH = (100, "node.down", "A", "no heartbeat for 1000 ms")
-STALLED = f"it was stalled, and {describe_missing_votes({}, {})}"
+STALLED = "it was stalled, and quorum was lost: too few voters had acknowledged its heartbeats"
 
 
 def only_outage(entries):
-    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
-    return outage
+    (account,) = accounts(entries)
+    return account
 
 
 def by_bob(entries, name, **fields):
@@ -47,10 +50,11 @@ def test_a_handover_that_ends_in_a_loss_of_quorum():
         (127, "resource.online", "App", "", "B"),
     )
     outage = only_outage(entries)
-    text = "\n".join(describe_outage("WEB", outage, 0))
-    assert "prolonged by a failure at 1970-01-01 00:01:46 UTC: quorum was lost: A had been stopped" in text
-    assert "WEB was down for between 22.0 s and 27.0 s." in text and "online on B for up to 5.0 s" in text
-    assert "A was stopped cleanly" in describe_missing_nodes(outage.setbacks[0], entries)[1]
+    text = "\n".join(describe_outage(outage, 0))
+    assert "prolonged by a failure at 1970-01-01 00:01:46 UTC: B was out of service (quorum was lost" in text
+    assert "WEB was down for between 22.0 and 27.0 s." in text and "online for up to 5.0 s" in text
+    others = [row.outage for row in table(entries).rows]
+    assert "A was stopped cleanly" in describe_missing_nodes(outage.outage, others, entries)[1]
     assert figures(entries).uncertainty_ms == 5_000
 
 
@@ -58,9 +62,9 @@ def test_every_move_and_every_lost_owner_is_named():
     moves = [(100, "group.moved", "WEB", "to B", "B"), (111, "group.moved", "WEB", "to C", "C")]
     second = (110, "node.down", "B", "B was silent for 2000 ms")
     outage = only_outage(history(CRASH, *moves, second, (112, "resource.online", "App", "", "C")))
-    sentences = list(describe_outage("WEB", outage, 0))
+    sentences = list(describe_outage(outage, 0))
     assert sentences[1:3] == ["to B", "to C"]
-    assert sentences[-1] == "The outage was prolonged by a failure at 1970-01-01 00:01:48 UTC: B was silent for 2000 ms"
+    assert sentences[-1] == "The outage was prolonged by a failure: B went down (B was silent for 2000 ms)."
 
 
 @pytest.mark.parametrize(("on_s", "off_s", "count"), [(50, 490, 2), (50, 600, 1), (50, 60, 0), (600, 700, 0)])
@@ -70,7 +74,11 @@ def test_maintenance_mode_is_named_if_it_overlaps_the_outage(on_s, off_s, count)
         (off_s, "cluster.hold", "C", "The cluster C is no longer in maintenance mode (bob)."),
     ]
     entries = by_bob(history(CRASH, *BACK, *holds), "cluster.hold")
-    found = list(describe_maintenance("WEB", only_outage(entries), [e for e in entries if e.record.object == "C"]))
+    found = list(
+        describe_maintenance(
+            "WEB", only_outage(entries).outage, with_facts(e for e in entries if e.record.object == "C")
+        )
+    )
     expected = ["bob turned it on at 1970-01-01 00:00:50 UTC: CHG-9.", "bob turned it off at 1970-01-01 00:08:10"]
     assert len(found) == count and all(part in each for part, each in zip(expected, found, strict=False))
 
@@ -84,44 +92,23 @@ def test_changes_that_are_not_the_likely_cause(changed_s, changed, cause, listed
     events = [(12, "group.online", "WEB"), (changed_s, "group.changed", "WEB"), (101, "group.placed", "WEB")]
     change = ValueChange(kind="resource", object=changed, name="Description", old="", new="x")
     entries = by_bob(history(*events, *cause, (102, "resource.failed", "App")), "group.changed", changes=(change,))
-    text = "\n".join(preceding_changes("WEB", only_outage(entries), entries))
+    text = "\n".join(preceding_changes(only_outage(entries), entries))
     assert ("bob changed Description" in text) == listed and "Undo" not in text
 
 
 def test_a_reset_after_a_stall_is_not_a_second_cause():
     log = [line(200, "service.started", "machine_up_ms=9000")]
-    assert "Later, when A was already out of service" in describe_node_loss("A", 100_000, log, reported=STALLED)
-    assert "power" not in describe_node_loss("A", 100_000, log, reported=f"{STALLED}; then its watchdog reset it")
+    stalled = Stalled(effect=VotesMissing())
+    assert "Later, when A was already out of service" in describe_node_loss("A", 100_000, log, reported=stalled)
+    assert "power" not in describe_node_loss(
+        "A", 100_000, log, reported=OutageThenReboot(first=stalled, then=WatchdogReset())
+    )
     outage = only_outage(history(CRASH, *BACK, (500, "node.outage", "A", with_times(STALLED, 401_000, 0))))
-    text = "\n".join(describe_outage("WEB", outage, 0))
-    assert "for so long that its lease expired" in text and "quorum" not in text
+    assert isinstance(outage.outage.cause.reported, Stalled)
 
 
 def test_the_timeline_does_not_advise_its_reader_on_the_request_of_another_user():
-    rest = f"message=\"bob tried to stop node 'B': {outcome_unknown('no answer came in time').message}\""
-    steps = outage_steps(only_outage(history(CRASH, *BACK)), [], [line(110, "admin.refused", rest)])
+    attempt = "bob tried to stop node 'B'"
+    rest = f'message="{attempt}: {outcome_unknown("no answer").message}" attempt="{attempt}" code=outcome-unknown'
+    steps = outage_steps(only_outage(history(CRASH, *BACK)), [], [line(110, "admin.refused", rest)], 0)
     assert steps[1].endswith("A: bob tried to stop node 'B', and the cluster did not confirm it.")
-    own = line(110, "proposal.refused", f'message="{outcome_unknown("no answer in time").message}"')
-    assert "unknown" not in "".join(outage_steps(only_outage(history(CRASH, *BACK)), [], [own]))
-
-
-@pytest.mark.parametrize("end", [("nlb.health", "Farm", "the health of the farm is ok"), ("resource.online", "App")])
-def test_a_farm_is_down_while_no_host_accepts_clients(end):
-    entries = history((100, "nlb.health", "Farm", "the health of the farm is failed"), (120, *end))
-    entries = [
-        replace(e, record=replace(e.record, kind="resource")) if e.record.object == "Farm" else e for e in entries
-    ]
-    resources = {
-        key: [SimpleNamespace(name=name, type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)]
-        for key, name in (("farm", "Farm"), ("host", "App"))
-    }
-    config = SimpleNamespace(
-        types={},
-        level=LEVEL_MAX,
-        instances_of=lambda _: [SimpleNamespace(id="host", name="WEB", instance=0)],
-        resources_of=resources.get,
-    )
-    (found,) = availability(
-        config, [SimpleNamespace(id="farm", name="Farm", instance=0)], entries, (0, 200_000), (0, 200_000)
-    )
-    assert (found.outages, found.unplanned_ms) == (1, 20_000)

@@ -1,50 +1,31 @@
 """Outages and availability, from histories of a few events. Times are in seconds."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
-from clussvc.diagnostics.history.availability import availability
-from clussvc.diagnostics.history.event_index import EventIndex
-from clussvc.diagnostics.history.past import describe_outage
 from clussvc.diagnostics.history.patterns import diagnose
+from clussvc.migrations.history.event_index import EventIndex
+from clussvc.migrations.history.sentences import STOPPED_EARLIER, UNWANTED, group_left
 from clussvc.model.facts.changes.audit import UndoOf
-from clussvc.model.outages.node import STOPPED_EARLIER, with_times
-from clussvc.model.records import GAP, Author, HistoryEntry, Record
-from clussvc.model.reports import Severity
-from clussvc.model.sentences.resource_events import UNWANTED
-from clussvc.model.states import ResourceState
-from tests.unit.groups.samples import BUILT_IN_TYPES
-
-RUNNING = [(1, "node.up", "A"), (1, "node.up", "B"), (10, "group.created", "WEB"), (10, "resource.online", "App")]
-BACK = [(500, "node.up", "A"), (501, "resource.online", "App")]
-POWER_LOSS = with_times("it lost power or was reset", 400_000, 5_000)
-
-
-def history(*events):
-    def record(name, subject, because="", node="A"):
-        kind = name.partition(".")[0]
-        node = subject if kind == "node" else node
-        fields = {"name": name, "kind": kind, "object": subject, "node": node, "severity": Severity.WARNING}
-        return Record(message=because, because=because, **fields)
-
-    ordered = sorted([*RUNNING, *events], key=lambda each: each[0])
-    return [HistoryEntry(cursor=n, at_ms=1_000 * at, record=record(*rest)) for n, (at, *rest) in enumerate(ordered, 1)]
-
-
-def figures(entries, period=(0, 1_010_000), **options):
-    app = SimpleNamespace(name="App", type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)
-    config = SimpleNamespace(types=BUILT_IN_TYPES, instances_of=lambda _: (), resources_of=lambda _: [app])
-    return availability(
-        config, [SimpleNamespace(id="g", name="WEB", instance=0)], entries, (0, 1_010_000), period, **options
-    )[0]
+from clussvc.model.records import GAP, Author, Record
+from tests.unit.migrations.history.events import (
+    BACK,
+    POWER_LOSS,
+    accounts,
+    described,
+    figures,
+    history,
+    web,
+    with_facts,
+    with_times,
+)
 
 
 @pytest.mark.parametrize(
     ("events", "downtime"),
     [
-        ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "about 6 min"),
+        ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "6 min"),
         (BACK, "at least 1.0 s"),
         (
             [
@@ -53,16 +34,15 @@ def figures(entries, period=(0, 1_010_000), **options):
                 (501, "node.down", "A", "no heartbeat for 1000 ms"),
                 (502, "resource.online", "App", "", "B"),
             ],
-            "about 62.0 s",
+            "62.0 s",
         ),
         ([(50, "resource.failed", "App", "is_alive returned false"), (51, "resource.online", "App")], "at least 1.0 s"),
-        ([(50, "resource.failed", "App", "it was ended by SIGKILL"), (51, "resource.online", "App")], "about 1.0 s"),
+        ([(50, "resource.failed", "App", "it was ended by SIGKILL"), (51, "resource.online", "App")], "1.0 s"),
     ],
     ids=["power loss", "no report", "the owner never returns", "hung server", "dead server"],
 )
 def test_the_downtime_says_how_certain_it_is(events, downtime):
-    (outage,) = EventIndex(history(*events)).history("WEB", ["App"]).outages
-    assert f"WEB was down for {downtime}." in describe_outage("WEB", outage, 0)
+    assert f"WEB was down for {downtime}." in described(history(*events))
 
 
 def test_availability_separates_planned_unplanned_and_offline_time():
@@ -72,7 +52,7 @@ def test_availability_separates_planned_unplanned_and_offline_time():
     assert (found.covered_ms, found.offline_ms, found.outages) == (1_000_000, 100_000, 2)
     assert (found.unplanned_ms, found.planned_ms, found.longest_ms) == (401_000, 9_000, 401_000)
     assert (found.percent, found.uncertainty_ms) == (pytest.approx(100 * 490 / 900), 5_000)
-    assert figures(entries, (200_000, 300_000)).percent == 0
+    assert figures(entries, period=(200_000, 300_000)).percent == 0
 
 
 def test_a_move_that_fails_becomes_unplanned():
@@ -88,12 +68,13 @@ def test_time_without_quorum_is_assumed_to_be_downtime():
 
 
 def test_missed_events_are_not_counted_as_uptime():
-    assert figures(history((910, GAP, "C"))).covered_ms == 100_000
+    entries = history((910, GAP, "C"))
+    assert figures(entries, web(entries, is_settled=True)).covered_ms == 100_000
 
 
 def test_diagnose_ignores_failures_that_were_requested():
     def failures(because):
-        return history(*((at, "resource.failed", "App", because) for at in (20, 30, 40)))
+        return with_facts(history(*((at, "resource.failed", "App", because) for at in (20, 30, 40))))
 
     assert not list(diagnose(failures("an administrator forced it to fail"), []))
     assert "App fails repeatedly" in next(diagnose(failures("is_alive returned false"), [])).sentence
@@ -103,17 +84,16 @@ def test_a_killed_service_gives_a_lower_bound_and_no_second_start_time():
     exited = (100, "node.down", "A", "the service on A exited, and its resource monitors have terminated all resources")
     report = (500, "node.outage", "A", with_times("its service exited", 404_000, 5_000))
     entries = history(exited, (101, "resource.online", "App", "", "B"), (500, "node.up", "A"), report)
-    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
-    sentences = list(describe_outage("WEB", outage, 0))
+    sentences = described(entries)
     assert "WEB was down for at least 1.0 s." in sentences and figures(entries).at_least
-    assert "After its return, A reported the cause: its service exited." in sentences
+    assert "After its return, A reported that its service exited." in sentences
 
 
-def test_a_move_to_a_node_that_had_already_failed_gives_the_time_of_that_failure():
+def test_a_move_to_a_node_that_had_already_failed_is_unplanned():
     move = [(103, "group.moving", "WEB"), (103, "resource.offline", "App"), (103, "group.moved", "WEB", "", "B")]
     entries = history(*move, (106, "node.down", "B", "no heartbeat for 6000 ms"), (107, "resource.online", "App"))
-    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
-    assert "failure at 1970-01-01 00:01:40 UTC, before it began" in list(describe_outage("WEB", outage, 0))[-1]
+    (account,) = accounts(entries)
+    assert (103_000, "B") == (account.outage.failed_ms, account.outage.setback.node)
     assert figures(entries).unplanned_ms == 4_000
 
 
@@ -253,3 +233,44 @@ def test_outages_count_again_after_the_next_start(start):
 def test_a_withdrawn_stop_that_the_owner_never_confirmed_does_not_hide_its_loss(reports, outages):
     requests = [(50, "group.wanted_offline", "WEB"), *reports, (51, "group.wanted_online", "WEB")]
     assert outages == figures(history(*requests, (60, "node.down", "A"), *BACK)).outages
+
+
+@pytest.mark.parametrize("end", [("nlb.health", "Farm", "the health of the farm is ok"), ("resource.online", "App")])
+def test_a_farm_is_down_while_no_host_accepts_clients(end):
+    entries = history((100, "nlb.health", "Farm", "the health of the farm is failed"), (120, *end))
+    farm = web(entries, id="farm", name="Farm", resources=("Farm",), is_parallel=True)
+    found = figures(entries, farm, web(entries, parent="farm"))
+    assert (found.outages, found.unplanned_ms) == (1, 20_000)
+
+
+def test_an_outage_that_the_configuration_contradicts_does_not_last():
+    entries = history((100, "resource.failed", "App"))
+    assert not figures(entries, web(entries, is_settled=True)).down_now
+
+
+RENAME = (200, "resource.renamed", "Shop", "The resource App was renamed to Shop.")
+DELETION = (200, "resource.deleted", "App", "Resource App was deleted from group WEB.")
+MOVE = (200, "resource.moved", "App", "Moved from group WEB to group DB: App.")
+FAILURES = [(300, "resource.online", "App"), (310, "resource.failed", "App"), (311, "resource.online", "App")]
+
+
+@pytest.mark.parametrize(
+    ("later", "resources"), [([RENAME], ("Shop",)), ([DELETION, *FAILURES], ()), ([MOVE, *FAILURES], ())]
+)
+def test_an_outage_stays_with_its_group_whatever_happens_to_the_resource(later, resources):
+    entries = history((100, "resource.failed", "App"), (101, "resource.online", "App"), *later)
+    assert [100_000] == [account.outage.began_ms for account in accounts(entries, resources=resources)]
+
+
+def test_a_group_ignores_the_next_holder_of_its_former_name():
+    rename = (50, "group.renamed", "OLD", "The group WEB was renamed to OLD.")
+    namesake = [(60, "group.created", "WEB"), (60, "group.placed", "WEB", "", "B")]
+    entries = history(rename, *namesake, (100, "resource.failed", "App"), (101, "resource.online", "App"))
+    assert 1 == len(accounts(entries, name="OLD"))
+
+
+@pytest.mark.parametrize("signature", ["bob", "bob: old (bob)", "bob undid change 4"])
+def test_the_author_is_not_part_of_the_name_of_the_group(signature):
+    message = f"Resource r was deleted from group SQL (bobs) ({signature})."
+    record = Record(name="resource.deleted", message=message, kind="resource", object="r", author=Author(who="bob"))
+    assert "SQL (bobs)" == group_left(record)

@@ -1,4 +1,4 @@
-"""Replays the events of one group to find its state and its outages.
+"""Replays the events of one group between two gaps, to find its outages and its time in service.
 
 An outage begins when an online resource of the group stops being online, or a resource fails to start. It ends when all
 of these are online again. A resource that an administrator takes offline does not count, unless its group was
@@ -11,30 +11,36 @@ from __future__ import annotations
 from bisect import bisect
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from itertools import islice, takewhile
+from itertools import islice
 from typing import Final
 
-from clussvc.diagnostics.history import states
-from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
-from clussvc.diagnostics.history.outages import NETWORK, Outage
-from clussvc.model.facts.changes.audit import undone_change
-from clussvc.model.outages.network import CUT_OFF, RECONNECTED
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
-from clussvc.model.outages.retention import STATE, TRIMMED
-from clussvc.model.records import GAP, HistoryEntry, Record
-from clussvc.model.reports import Severity
-from clussvc.model.sentences.events import (
+from clussvc.migrations.history import states
+from clussvc.migrations.history.losses import LOSSES, Onset, find_onsets
+from clussvc.migrations.history.outages import NETWORK, ReplayedOutage
+from clussvc.migrations.history.sentences import (
+    CLUSTER_OUTAGE,
+    CUT_OFF,
+    DELETED,
+    MOVED,
+    NODE_OUTAGE,
+    RECONNECTED,
+    STATE,
+    TRIMMED,
+    affected_resources,
     delay_of,
     former_names,
     is_link_loss,
     is_move_after_network_failure,
     is_noticed_at_once,
+    is_online_unwanted,
     is_quorum_loss,
     is_unlocated,
     reported_late_ms,
     silences_in,
+    undone_change,
 )
-from clussvc.model.sentences.resource_events import DELETED, MOVED, affected_resources, is_online_unwanted
+from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.reports import Severity
 
 _PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
 _REMOVALS: Final = ("resource.wanted_offline", DELETED, MOVED, "group.wanted_offline", "group.instance_removed")
@@ -67,20 +73,17 @@ class GroupHistory:
         entries: Sequence[HistoryEntry],
         onsets: Mapping[int, Onset] | None = None,
         networks: Mapping[str, Collection[str]] | None = None,
-        *,
-        period: tuple[int | None, int] = (None, 0),
+        began_ms: int | None = None,
     ) -> None:
         """``networks`` has the group's address resources by client network. All names must include the former ones.
 
-        ``onsets`` are computed if they are not given. ``period`` has the time at which the history begins, if the
-        group may be older, and the time at which the replay stops, or 0.
+        ``onsets`` are computed if they are not given. ``began_ms`` is when the history begins, if the group may be
+        older.
         """
         self.owner = ""
         self.online: set[str] = set()
-        self.outages: list[Outage] = []
+        self.outages: list[ReplayedOutage] = []
         self.placed: HistoryEntry | None = None
-        self.last_request: HistoryEntry | None = None
-        """The last request to bring the group online or take it offline."""
         self.switched_ms: list[int] = []
         """The times at which the group began and ceased to be in service (online or in an outage), alternately."""
         self._plan: list[HistoryEntry] = []
@@ -109,21 +112,14 @@ class GroupHistory:
         """The state from which the replay began."""
         self._lacks_state = True
         self._ours = {"group": frozenset(names), "resource": frozenset(resources)}
-        self._replay(*period)
+        self._replay(began_ms)
 
-    def _replay(self, began_ms: int | None, until_ms: int) -> None:
+    def _replay(self, began_ms: int | None) -> None:
         ours = self._ours
-        end = len(self._entries)
-        while until_ms and end and self._entries[end - 1].at_ms > until_ms:
-            end -= 1
-        if began_ms is not None and began_ms <= (until_ms or began_ms):
-            self._resume(0, began_ms)
-        for position, entry in enumerate(self._entries[:end]):
+        if began_ms is not None:
+            self._resume(began_ms)
+        for position, entry in enumerate(self._entries):
             record = entry.record
-            if record.name == GAP:
-                self._forget(self._entries[max(0, position - 1)])
-                self._resume(position + 1, entry.at_ms)
-                continue
             if record.name in (STATE, TRIMMED):
                 if record.name == STATE and record.object in ours["group"]:
                     self._read_state(position, entry)
@@ -150,10 +146,9 @@ class GroupHistory:
             following = (later for later in islice(self._entries, position, None) if later.cursor > state.cursor)
             self._restore(replace(state, at_ms=min(state.at_ms, next(following, state).at_ms)))
 
-    def _resume(self, position: int, at_ms: int) -> None:
-        """Assume the state that the events from this position on imply, if none was recorded there."""
-        entries = takewhile(lambda entry: entry.record.name != GAP, islice(self._entries, position, None))
-        own = (entry for entry in entries if entry.record.object in self._ours.get(entry.record.kind, ()))
+    def _resume(self, at_ms: int) -> None:
+        """Assume the state that the first events imply, if none was recorded there."""
+        own = (entry for entry in self._entries if entry.record.object in self._ours.get(entry.record.kind, ()))
         replayed = (entry for entry in own if entry.record.name in _STATE_EVIDENCE)
         state = states.initial_state([*islice(replayed, _LOOKAHEAD)], at_ms)
         if state is not None:
@@ -172,24 +167,8 @@ class GroupHistory:
         self._track_service(state)
         self._apply_network(state, self.open)
 
-    def _forget(self, last: HistoryEntry) -> None:
-        """Drop the state at a gap, in which anything may have happened. ``last`` is the event before it."""
-        outage = self.open
-        if outage is not None:
-            outage.is_cut = True
-            outage.missing.clear()
-        self.owner = ""
-        self.placed = self.last_request = None
-        self.online.clear()
-        self._plan.clear()
-        self._stopped.clear()
-        self._unconfirmed.clear()
-        self._cut_off.clear()
-        self._lacks_state = True
-        self._track_service(last)
-
     @property
-    def open(self) -> Outage | None:
+    def open(self) -> ReplayedOutage | None:
         """The current outage, if there is one."""
         return self.outages[-1] if self.outages and self.outages[-1].missing else None
 
@@ -248,8 +227,6 @@ class GroupHistory:
                 self._mark_down(entry, set(), self._onsets.get(entry.cursor))
         if self._cut_off or NETWORK in missing or (outage is not None and outage.doubtful_ms == 0):
             self._apply_network(entry, outage)
-        if record.name.startswith("group.wanted_"):
-            self.last_request = entry
         if self._plan and outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
 
@@ -350,7 +327,7 @@ class GroupHistory:
         recorded = (self._network_of.get(name, network) for name in self.online.intersection(addresses))
         return any(self._networks.get(name) is addresses for name in recorded)
 
-    def _apply_network(self, entry: HistoryEntry, outage: Outage | None) -> None:
+    def _apply_network(self, entry: HistoryEntry, outage: ReplayedOutage | None) -> None:
         """Begin, extend or end the outage according to the owner's networks. ``outage`` was open before this event."""
         own = (each for (node, _), each in self._cut_off.items() if node == self.owner)
         cut = next((each for each in own if self._has_address_on(each.record.object)), None)
@@ -369,11 +346,13 @@ class GroupHistory:
             # Only the loss of a link is reported at once. A silence is dated if its report says how long it has lasted.
             is_dated = cut is not entry or cut_ms < cut.at_ms or is_link_loss(cut.record)
             onset = Onset(earlier_ms=cut.at_ms - began_ms, at_least=is_certain and not is_dated)
-            outage = Outage([cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0)
+            outage = ReplayedOutage(
+                [cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0
+            )
             self.outages.append(outage)
         elif outage.planned:
             outage.failed_ms = max(outage.began_ms, cut_ms)
-            outage.setbacks.append(Outage([cut], onset=Onset(earlier_ms=cut.at_ms - cut_ms)))
+            outage.setbacks.append(ReplayedOutage([cut], onset=Onset(earlier_ms=cut.at_ms - cut_ms)))
         outage.missing.add(NETWORK)
 
     def _track_deletion(self, entry: HistoryEntry) -> None:
@@ -388,7 +367,7 @@ class GroupHistory:
         elif record.name == "group.created":
             self._deleted = []
             if deleted and deleted[-1].record.name == "group.deleted" and undone_change(record):
-                self.outages.append(Outage([deleted[-1]], {each.record.object for each in deleted[:-1]}))
+                self.outages.append(ReplayedOutage([deleted[-1]], {each.record.object for each in deleted[:-1]}))
 
     def _anticipate_loss(self, entry: HistoryEntry) -> None:
         """Begin the outage if the owner was already lost at this event, although its loss is recorded only later."""
@@ -420,7 +399,7 @@ class GroupHistory:
         is_new_loss = entry.record.name in LOSSES and entry.cursor != outage.steps[0].cursor
         if not (is_new_loss or outage.planned):
             return
-        setback = Outage([entry], onset=onset)
+        setback = ReplayedOutage([entry], onset=onset)
         if outage.planned or setback.began_ms > outage.began_ms:
             outage.setbacks.append(setback)
         if outage.planned:
@@ -428,17 +407,17 @@ class GroupHistory:
         if is_new_loss:
             self._note_unrecorded_start(outage, setback)
 
-    def _add_outage(self, outage: Outage, entry: HistoryEntry) -> None:
+    def _add_outage(self, outage: ReplayedOutage, entry: HistoryEntry) -> None:
         """Add a new outage, without the time for which the group was taken offline before the outage became known."""
         stop, is_out_of_service = self._taken_offline, len(self.switched_ms) % 2 == 0
         if stop is not None and is_out_of_service and entry.record.name == "resource.failed":
             previous_end_ms = self.outages[-1].ended_ms if self.outages else None
             before = _not_before(outage, max(previous_end_ms or 0, self.switched_ms[-2]))
             if before.began_ms < stop.at_ms:
-                self.outages.append(Outage([*before.steps, stop], onset=before.onset))
+                self.outages.append(ReplayedOutage([*before.steps, stop], onset=before.onset))
         self.outages.append(_not_before(outage, min(self._wanted_ms, entry.at_ms)))
 
-    def _note_unrecorded_start(self, outage: Outage, loss: Outage) -> None:
+    def _note_unrecorded_start(self, outage: ReplayedOutage, loss: ReplayedOutage) -> None:
         """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
         reason = next((each.because for each in own if is_quorum_loss(each.because)), None)
@@ -449,7 +428,7 @@ class GroupHistory:
             if (from_ms := max([recorded_ms, *silent_from_ms])) < loss.began_ms:
                 outage.unrecorded.append((self.owner, from_ms, loss.began_ms))
 
-    def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:
+    def _begin(self, entry: HistoryEntry, onset: Onset | None) -> ReplayedOutage:
         if self._plan and (onset is None or entry.at_ms - onset.earlier_ms >= self._plan[0].at_ms):
             plan = self._plan[0]
             forced = is_move_after_network_failure(plan.record)
@@ -458,15 +437,15 @@ class GroupHistory:
             # A group that must stop first waits for its own dependents.
             doubt_ms = max(0, entry.at_ms - plan.at_ms - later_ms) if _follows_failure(plan.record) else 0
             onset = Onset(earlier_ms=-later_ms, uncertainty_ms=doubt_ms, planned=planned, at_least=forced)
-            return Outage([plan, entry], onset=onset)
-        outage = Outage([entry], onset=onset or Onset())
+            return ReplayedOutage([plan, entry], onset=onset)
+        outage = ReplayedOutage([entry], onset=onset or Onset())
         if outage.onset.reports or entry.record.name == "resource.failed":
             # A resource that came online is a later sign of life.
             return _not_before(outage, min(self._alive_ms, entry.at_ms))
         return outage
 
 
-def _not_before(outage: Outage, at_ms: int) -> Outage:
+def _not_before(outage: ReplayedOutage, at_ms: int) -> ReplayedOutage:
     """Return the outage without the part that precedes this time."""
     cut_ms = at_ms - outage.began_ms
     if not at_ms or cut_ms <= 0:

@@ -5,17 +5,22 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.history.absences import describe_missing_nodes
-from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import outage_steps
-from clussvc.model.outages.node import with_times
+from clussvc.migrations.history.event_index import EventIndex
+from clussvc.migrations.history.sentences import silences_in
 from clussvc.model.records import Author
 from clussvc.model.reports import no_quorum
-from clussvc.model.sentences.events import silences_in
 from clussvc.model.service_log.lines import LogLine
-from clussvc.model.voting.missing_votes import describe_missing_votes
-from tests.unit.diagnostics.history.test_outages import BACK, POWER_LOSS, history
+from tests.unit.migrations.history.events import (
+    BACK,
+    POWER_LOSS,
+    accounts,
+    history,
+    table,
+    with_times,
+)
 
-LOST = with_times(describe_missing_votes({"B": 5_000}, {"had been stopped": ["C"]}), 400_000, 0)
+LOST = with_times("quorum was lost: B had not answered for 5.0 s; C had been stopped", 400_000, 0)
 INCIDENT = [
     *((2, "node.up", "C"), (60, "node.stopping", "C"), (61, "node.stopped", "C"), (500, "node.up", "C"), *BACK),
     *((500, "node.outage", "A", LOST), (500, "cluster.outage", "X", LOST)),
@@ -24,13 +29,14 @@ INCIDENT = [
 
 
 def root_cause(entries):
-    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
-    return [each.replace("1970-01-01 00:", "").strip() for each in describe_missing_nodes(outage, entries)[1:]]
+    (account,) = accounts(entries)
+    lines = describe_missing_nodes(account.outage, [row.outage for row in table(entries).rows], entries)
+    return [line.replace("1970-01-01 00:", "").strip() for line in lines[1:]]
 
 
 def test_the_silences_can_be_read_back_from_the_reason():
-    reason = describe_missing_votes({"and": 800, "n.2": 900, "n-3": 1_000, "far": 61_000}, {"had been stopped": ["x"]})
-    assert reason.endswith("had not answered for 0.8 s; far had not answered for 61.0 s; x had been stopped")
+    reason = "quorum was lost: and, n.2 and n-3 had not answered for 0.8 s; "
+    reason += "far had not answered for 61.0 s; x had been stopped"
     assert silences_in(f"it was stalled, and {reason}") == {"and": 800, "n.2": 800, "n-3": 800, "far": 61_000}
 
 
@@ -49,7 +55,10 @@ def test_the_stopped_node_and_the_silent_one_are_named_with_their_times():
 
 @pytest.mark.parametrize(
     ("because", "expected"),
-    [("it lost power or was reset", "It later reported that it lost power"), ("quorum was lost", "It kept running")],
+    [
+        ("it lost power or was reset", "It later reported that it lost power"),
+        ("quorum was lost: A had not answered for 0.5 s", "It kept running"),
+    ],
 )
 def test_the_silent_node_supplies_the_cause_when_it_returns(because, expected):
     back = [(600, "node.up", "B"), (600, "node.outage", "B", with_times(because, 505_000, 0))]
@@ -58,8 +67,13 @@ def test_the_silent_node_supplies_the_cause_when_it_returns(because, expected):
 
 
 def test_an_isolated_node_does_not_blame_the_nodes_that_went_on():
-    reason = with_times(describe_missing_votes({"B": 5_000}, {}), 400_000, 0)
-    down = (101, "node.down", "A", "no heartbeat for 6000 ms")
+    reason = with_times("quorum was lost: B had not answered for 5.0 s", 400_000, 0)
+    down = (
+        101,
+        "node.down",
+        "A",
+        "a majority of the voters has received no heartbeat from A for 6000 ms (limit 811 ms)",
+    )
     (line,) = root_cause(history(down, *BACK, (503, "node.outage", "A", reason)))
     assert line.startswith("01:35 UTC: B stopped answering A. It kept running")
 
@@ -67,18 +81,13 @@ def test_an_isolated_node_does_not_blame_the_nodes_that_went_on():
 def test_a_power_loss_names_every_node():
     reports = [(500, "node.outage", "A", POWER_LOSS), (500, "cluster.outage", "X", POWER_LOSS)]
     first, second = root_cause(history(*BACK, *reports, (503, "node.down", "B", "no heartbeat for 6000 ms")))
-    assert "A went out of service (or up to 5.0 s later): it lost power" in first
+    assert "A went out of service (or up to 5.0 s later) because it lost power" in first
     assert "B went out of service at about this time, and has not reported why" in second
 
 
-def test_the_timeline_has_only_the_problem_of_a_refusal():
-    (outage,) = EventIndex(history(*INCIDENT)).history("WEB", ["App"]).outages
-    rest = f"message=\"bob requested Group.online 'a: b': {no_quorum('A', LOST).message}\""
+def test_the_timeline_has_only_the_code_of_a_refusal():
+    (account,) = accounts(history(*INCIDENT))
+    attempt = "bob tried to start group 'a: b'"
+    rest = f'message="{attempt}: {no_quorum("A", LOST).message}" attempt="{attempt}" code=no-quorum'
     line = LogLine(at_ms=110_000, node="A", level="info", event="admin.refused", rest=rest)
-    assert outage_steps(outage, [], [line])[0].endswith("'a: b', which was refused: Node A has no quorum.")
-
-
-@pytest.mark.parametrize(("evicted_s", "is_named"), [(40, False), (600, True)])
-def test_a_node_that_had_been_evicted_is_no_cause(evicted_s, is_named):
-    entries = history(*INCIDENT, (30, "node.down", "D", "D went down."), (evicted_s, "node.evicted", "D"))
-    assert is_named == ("D went down" in " ".join(root_cause(entries)))
+    assert outage_steps(account, [], [line], 0)[0].endswith("'a: b', and that was refused (no-quorum).")

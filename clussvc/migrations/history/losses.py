@@ -14,16 +14,13 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Final
 
+from clussvc.migrations.history import sentences
+from clussvc.migrations.history.sentences import CLUSTER_OUTAGE, NODE_OUTAGE, silences_in, times_of
 from clussvc.model.hot_values import hot_value
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
-from clussvc.model.sentences import events
-from clussvc.model.sentences.events import silences_in, times_of
 
-OWN_LOSS: Final = "node.releasing"
-"""The current outage of the answering node. It is not in the history yet, and is appended for each request."""
-LOSSES: Final = ("node.down", "node.stopped", "node.up", OWN_LOSS)
+LOSSES: Final = ("node.down", "node.stopped", "node.up")
 """The events after which a node owns no groups. ``node.up`` is one of them, because a node stops its groups before it
 is readmitted.
 """
@@ -107,7 +104,7 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
             node = nodes[record.object]
             if node.up_ms is not None:
                 others = [each.up_ms for each in nodes.values() if each is not node and each.up_ms is not None]
-                observed = min(others, default=0) < entry.at_ms - events.silence_ms(entry.record)
+                observed = min(others, default=0) < entry.at_ms - sentences.silence_ms(entry.record)
                 if node.last_loss is not None:
                     node.last_loss.next_cursor = entry.cursor
                 node.last_loss = _Loss(entry, node.up_ms, node.alive_cursor, observed)
@@ -162,13 +159,13 @@ def _with_late_commit(report: _Report, reported: list[tuple[int, str]]) -> _Repo
 
 def _onset(loss: _Loss, cluster: Iterable[_Report], node_reports: Iterable[_Report]) -> Onset:
     entry, record = loss.entry, loss.entry.record
-    if record.name in ("node.stopped", OWN_LOSS):
-        return Onset(planned=record.name == "node.stopped")
+    if record.name == "node.stopped":
+        return Onset(planned=True)
     whole = next((each for each in cluster if _ends(each, loss) and not _ran_after(each, loss)), None)
     reports = [each for each in (loss.report, whole) if each is not None]
-    silence_ms = events.silence_ms(entry.record)
-    announced = events.is_announced_loss(record)
-    measured = announced or (bool(silence_ms) and not events.began_earlier(record))
+    silence_ms = sentences.silence_ms(entry.record)
+    announced = sentences.is_announced_loss(record)
+    measured = announced or (bool(silence_ms) and not sentences.began_earlier(record))
     if not reports:
         return Onset(earlier_ms=silence_ms, at_least=not (measured and loss.observed), announced=announced)
     best, noticed_ms = reports[0], entry.at_ms - silence_ms

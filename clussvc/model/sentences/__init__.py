@@ -1,1 +1,0 @@
-"""Readers of facts that are stored or sent only as sentences."""
