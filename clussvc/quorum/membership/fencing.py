@@ -363,7 +363,7 @@ class FenceCoordinator:
                 node=member.name,
                 silent_ms=silence_ms,
                 by_disk_owner=config.quorum.on_disk,
-                may_have_begun_earlier=not was_serving(table, member),
+                may_have_begun_earlier=not was_serving(config, table, member, now_ms - silence_ms),
             )
         silent_ms = table.silent_ms(member.id, now_ms)
         if silent_ms is None or silent_ms > timing.lease_ms:

@@ -135,17 +135,19 @@ def _down_reason(
             silent_ms=silence_ms,
             limit_ms=needed_ms,
             by_disk_owner=config.quorum.on_disk,
-            may_have_begun_earlier=not was_serving(table, member),
+            may_have_begun_earlier=not was_serving(config, table, member, now_ms - silence_ms),
         )
     if stuck_ms := _stuck_ms(config, table, member, now_ms):
         return RestartStuck(node=member.name, silent_ms=stuck_ms)
     return ""
 
 
-def was_serving(table: HeartbeatTable, member: Node) -> bool:
-    """Return whether the node is known to have served until its last heartbeat."""
-    heartbeat = table.last(member.id)
-    return heartbeat is not None and heartbeat.phase in (NodePhase.MEMBER, NodePhase.STOPPING)
+def was_serving(config: Config, table: HeartbeatTable, member: Node, until_ms: int) -> bool:
+    """Return whether the node is known to have served until then. A change of quorum restarts the observed silence."""
+    heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
+    if heartbeat is None or quiet_from_ms is None or quiet_from_ms < until_ms - config.timing.heartbeat_interval_ms:
+        return False
+    return heartbeat.phase in (NodePhase.MEMBER, NodePhase.STOPPING)
 
 
 def observed_silence_ms(

@@ -18,7 +18,6 @@ from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuo
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock
@@ -40,11 +39,10 @@ from clussvc.quorum.disk.messages import (
 )
 from clussvc.quorum.disk.owner_lease import DiskRole
 from clussvc.quorum.virtual_voter import WitnessDecision
-from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk
-from tests.simulation.logs.history import CommonHistory, SimState
+from tests.simulation.logs.history import CommonHistory, SimState, encode_proposal
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -183,7 +181,7 @@ class DiskQuorumLog:
             self._notify_core(machine, ProposalFailed(request=request, fate=failed, detail=detail))
 
         try:
-            command = codec.encode_proposal(action.proposal, machine.config.level if machine.config else LEVEL_MIN)
+            command = encode_proposal(action.proposal, machine.config)
         except ClusterError as error:
             done(ProposalResult.NOT_APPLIED, error.message)
             return

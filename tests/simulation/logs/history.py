@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING
 
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
+from clussvc.model.levels import FACTS_LEVEL, LEVEL_MIN
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
 from clussvc.state.apply.entry import Applied, apply, cluster_exists
@@ -27,6 +29,18 @@ if TYPE_CHECKING:
 RECOMPUTED_EVERY = 16
 """``apply`` is pure, so all nodes share one result. At this interval a node recomputes it and compares."""
 _INDEX = struct.Struct("<Q")
+
+
+def encode_proposal(proposal: Proposal, config: Config | None) -> bytes:
+    """Encode a proposal as the service does on a node with this configuration."""
+    level = config.level if config else LEVEL_MIN
+    return codec.encode_proposal(as_of_level_4(proposal) if level < FACTS_LEVEL else proposal, level)
+
+
+def decode_proposal(command: bytes) -> Proposal:
+    """Decode a proposal as the state machine does."""
+    proposal = codec.decode_proposal(command)
+    return proposal if codec.has_facts(command) else as_of_level_4(proposal)
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +114,7 @@ class SimState:
             raise Violation("one log", f"n{self._machine.id} applies entry {index} after {self._index}")
         self._index = index
         if self._machine.forked and not self._log.has(index, command):
-            proposal = codec.decode_proposal(command)
+            proposal = decode_proposal(command)
             entry = _Entry(command, self._config, proposal, apply(self._config, proposal))
         else:
             # Raises Violation if a forked machine applies the common entry to its own state.
@@ -167,17 +181,17 @@ class CommonHistory:
             if entry.command != command:
                 raise Violation(
                     "one log",
-                    f"n{machine.id} applies {codec.decode_proposal(command).request} at index {index}, where"
+                    f"n{machine.id} applies {decode_proposal(command).request} at index {index}, where"
                     f" {entry.proposal.request} was applied before",
                 )
             if before is not entry.before and before != entry.before:
                 raise Violation("equal state", f"n{machine.id} differs from the other nodes before index {index}")
             if (index + machine.id) % RECOMPUTED_EVERY == 0:
-                again = apply(before, codec.decode_proposal(command))
+                again = apply(before, decode_proposal(command))
                 if again != entry.applied:
                     raise Violation("equal state", f"n{machine.id} computes a different state at index {index}")
             return entry
-        proposal = codec.decode_proposal(command)
+        proposal = decode_proposal(command)
         entry = _Entry(command, before, proposal, apply(before, proposal))
         self._entries.append(entry)
         self.entries.append((proposal, entry.applied.config, entry.applied.refusal))

@@ -20,13 +20,11 @@ from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuo
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure, SlowDisksChanged
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.settings import Timing
 from clussvc.quorum.virtual_voter import WitnessDecision
-from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
-from tests.simulation.logs.history import CommonHistory, SimState
+from tests.simulation.logs.history import CommonHistory, SimState, encode_proposal
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -186,7 +184,7 @@ class RaftLog:
         if member is None:
             return
         try:
-            command = codec.encode_proposal(action.proposal, machine.config.level if machine.config else LEVEL_MIN)
+            command = encode_proposal(action.proposal, machine.config)
         except ClusterError as error:
             done(Outcome(kind=OutcomeKind.REFUSED, detail=error.message))
             return

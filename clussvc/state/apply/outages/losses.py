@@ -55,7 +55,7 @@ def _loss(recording: Recording, editor: TrackEditor, old: Node, new: Node) -> Ou
         if isinstance(silence, HeartbeatTimeout) and silence.limit_ms:
             latest_ms = min(at_ms, began_ms + silence.limit_ms)
     if _is_measured(cause):
-        earliest_ms = began_ms
+        earliest_ms = max(confirmed_ms, began_ms - recording.before.timing.heartbeat_interval_ms)
     elif recording.cluster is not None and confirmed_ms <= recording.cluster.latest_ms:
         began_ms = min(began_ms, max(confirmed_ms, recording.cluster.began_ms))
     return editor.outage(cause, old.name, (earliest_ms, began_ms, latest_ms))

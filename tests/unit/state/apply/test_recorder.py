@@ -198,8 +198,8 @@ def test_a_lost_node_is_dated_by_its_silence(cluster):
     cluster.report(102, {SITE: ONLINE}, node=N2)
     cluster.up(200)
 
-    assert [(97, 97, 98, 102)] == cluster.times()
-    assert [(97, 97, 98, 200)] == cluster.times("1")
+    assert [(96.9, 97, 98, 102)] == cluster.times()
+    assert [(96.9, 97, 98, 200)] == cluster.times("1")
 
 
 @pytest.mark.parametrize("because", [Withdrew(), silence(1)])
@@ -227,7 +227,7 @@ def test_a_loss_that_is_noticed_after_the_group_was_taken_offline_counts_until_t
     cluster.do(99, updates.OfflineGroup(group=WEB))
     cluster.down(100, silence(3))
 
-    assert [(97, 97, 98, 99)] == cluster.times()
+    assert [(96.9, 97, 98, 99)] == cluster.times()
 
 
 def test_overlapping_causes_make_one_outage(cluster):
