@@ -121,18 +121,18 @@ class StateReports:
         The group's latest start dates one that is online, because its dependents may have restarted without a report.
         """
         ages_ms = {}
-        latest_start_ms: dict[GroupId, int | None] = {}
+        latest_start_ms: dict[GroupId, int] = {}
         for line in lines:
             known = config.resources[line.resource]
-            sequencer = self._table.sequencer_of(line.resource)
-            assert sequencer is not None
+            if ResourceState.ONLINE not in (line.state, known.state) or known.group not in self._table.sequencers:
+                continue
+            locals_ = self._table.sequencers[known.group].locals
             if line.state is ResourceState.ONLINE:
                 if known.group not in latest_start_ms:
-                    starts_ms = (local.started_ms for local in sequencer.locals.values())
-                    latest_start_ms[known.group] = max(filter(None, starts_ms), default=None)
-                changed_ms = latest_start_ms[known.group]
+                    latest_start_ms[known.group] = max([0] + [local.started_ms or 0 for local in locals_.values()])
+                changed_ms = latest_start_ms[known.group] or None
             else:
-                changed_ms = sequencer.locals[line.resource].stopped_ms if known.state is ResourceState.ONLINE else None
+                changed_ms = locals_[line.resource].stopped_ms if line.resource in locals_ else None
             if changed_ms is not None:
                 ages_ms[line.resource] = now_ms - changed_ms
         return ages_ms

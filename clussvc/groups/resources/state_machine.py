@@ -234,7 +234,7 @@ class LocalResource:
         """
         if report.epoch != self.epoch:
             return
-        changed_ms = min(report.at_ms or now_ms, now_ms)
+        changed_ms = report.at_ms if 0 < report.at_ms < now_ms else now_ms
         match report.state:
             case ResourceState.ONLINE if self.state is ResourceState.ONLINE_PENDING:
                 self.state, self.detail = ResourceState.ONLINE, report.detail
