@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import zlib
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -29,6 +30,7 @@ from clussvc.model.security.secrets import (
     masked_text,
     masked_value,
 )
+from clussvc.model.user_input.config_files import SECRET_FILES, parse_item
 
 Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
 """An object that has private properties."""
@@ -144,11 +146,14 @@ def with_placeholders(
 ) -> dict[str, PropertyValue]:
     """Return private properties with ``token`` in place of the ``whole`` ones, and of the secrets inside the others."""
     return {
-        name: _placeholder(value, token) if name in whole else masked_value(value, token)
+        name: _placeholder(name, value, token) if name in whole else masked_value(value, token)
         for name, value in values.items()
     }
 
 
-def _placeholder(value: PropertyValue, token: str) -> PropertyValue:
-    """Return a placeholder of the same kind, so that it still matches the declaration."""
+def _placeholder(name: str, value: PropertyValue, token: str) -> PropertyValue:
+    """Return a placeholder of the same kind, so that it still matches the declaration. Files keep their paths."""
+    if name == SECRET_FILES and isinstance(value, tuple) and value:
+        with suppress(ValueError):
+            return tuple(replace(parse_item(item), content=token).item for item in value)
     return zlib.crc32(token.encode()) if isinstance(value, int) else (token,) if isinstance(value, tuple) else token

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.migrations.sentences.translation import read_event
-from clussvc.model.facts.fact import Fact, masked_fact
+from clussvc.model.facts.fact import masked_fact
 from clussvc.model.records import Record
 from clussvc.model.security.secrets import MASK, looks_secret
 
@@ -56,9 +56,7 @@ def without_quoted_secrets(text: str, marked: Container[str] = ()) -> str:
 
 
 def read_masked_event(record: Record) -> Record:
-    """Return a stored event with its facts. One that had none is masked by the form of its sentences."""
-    if isinstance(record.message, Fact):
-        return record
+    """Return a stored event with its facts, and masked. A converted event still has its former text."""
     read = read_event(record)
     message = masked_fact(read.message, without_quoted_secrets, MASK)
     because = masked_fact(read.because, without_quoted_secrets, MASK)

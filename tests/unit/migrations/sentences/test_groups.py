@@ -162,8 +162,9 @@ def test_an_undo_is_recognised_by_its_cause():
     assert GroupCreated.occurs_in(read.message)
 
 
-def test_a_stored_secret_is_masked():
+@pytest.mark.parametrize("convert", [lambda record: record, read_event], ids=["as stored", "converted"])
+def test_a_stored_secret_is_masked(convert):
     message = "Properties of resource R were set: Password from 'a' to 'hunter' (alice: CHG-17)."
-    read = read_masked_event(stored("resource.properties", "R", message, author=ALICE))
+    read = read_masked_event(convert(stored("resource.properties", "R", message, author=ALICE)))
 
     assert "hunter" not in repr((read.message, facts_of(read)))

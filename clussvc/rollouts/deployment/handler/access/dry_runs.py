@@ -14,6 +14,7 @@ from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import MASK
+from clussvc.model.user_input.config_files import SECRET_FILES
 from clussvc.rollouts.deployment.handler import revisions
 from clussvc.rollouts.deployment.handler.access.changes import denied_changes
 from clussvc.rollouts.deployment.handler.access.placeholders import without_secrets
@@ -74,7 +75,8 @@ def _compare_rollback(handler: Handler, source: Source) -> Comparison:
     for value in comparison["values"]:
         if value["name"] in secret:
             value["old"] = None if value["old"] is None else MASK
-            value["new"] = None if value["new"] is None else MASK
+            if value["name"] != PRIVATE + SECRET_FILES:  # Only their paths are left.
+                value["new"] = None if value["new"] is None else MASK
     comparison["notes"] = [redactor.redact(note) for note in comparison["notes"]]
     return comparison
 
