@@ -306,7 +306,7 @@ class EntryPoints:
                     slot.check_space()
                 if slot.spec.copies:
                     self._poll_replica(slot, instance)
-                return slot.handle.server_health.run(instance, lambda: self._is_alive(slot, instance, kind))
+                return slot.handle.server_health.poll(instance, lambda: self._is_alive(slot, instance, kind))
             finally:
                 turn.release()
 

@@ -14,6 +14,7 @@ from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES
 from cluster_cli.lab.lab import Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
 from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.quorum.test_missed_outages import outages
 from tests.lab.cluster import Cluster
 from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 
@@ -109,3 +110,18 @@ def test_the_level_is_raised_when_all_nodes_are_upgraded(cluster: Cluster, old: 
     assert f"level {LEVEL_MAX}" in cluster.command("/upgrade")
     eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
     assert "already" in cluster.command("/upgrade", on=cluster.lab[2])
+
+
+def test_all_nodes_have_the_same_outages_whenever_they_were_upgraded(cluster: Cluster) -> None:
+    """Each node has converted other moves from its events, and has recorded the rest."""
+
+    def starts_s(node: Node) -> list[float]:
+        return [outage["began_ms"] / 1_000 for outage in outages(node)]
+
+    first, *others = cluster.lab.nodes
+    eventually(lambda: len({len(starts_s(node)) for node in cluster.lab.nodes}) == 1, "all nodes have converted")
+    assert starts_s(first) and all(starts_s(node) == pytest.approx(starts_s(first), abs=GAP_S_MAX) for node in others)
+    for node in cluster.lab.nodes:
+        report = cluster.query("events", "/availability", f"/object:{GROUP}", on=node)
+        assert [(len(starts_s(first)), False)] == [(row["outages"], row["down_now"]) for row in report["groups"]]
+        assert all(outage["ended_ms"] for outage in outages(node))

@@ -156,6 +156,25 @@ def test_an_outage_that_is_open_at_the_upgrade_is_continued(start, converts_firs
     assert len(whole.rows()) == len(node.rows())
 
 
+@pytest.mark.parametrize("converts_first", [True, False])
+@pytest.mark.parametrize("is_open", [True, False])
+def test_an_outage_that_apply_knows_from_the_replayed_log_replaces_the_converted_one(start, converts_first, is_open):
+    whole = start(OPEN)
+    whole.convert()
+    last = {row.outage.subject: row.outage for row in whole.rows()}.values()
+    before = next(outage for outage in last if (outage.ended_ms is None) == is_open and outage.kind != "cluster")
+    node = start(OPEN)
+    if converts_first:
+        node.convert()
+
+    recorded = replace(before, id="new", began_ms=before.began_ms + 1, ended_ms=before.ended_ms or node.now_ms)
+    entry = EntryOutages(index=node.index + 1, at_ms=node.now_ms, outages=(recorded,))
+    node.store.save(entry.index, node.config, [], [entry])
+    node.convert()
+
+    assert {row.outage for row in whole.rows()} - {before} | {recorded} == {row.outage for row in node.rows()}
+
+
 @pytest.mark.parametrize("seed", "1234")
 def test_what_a_downgraded_node_has_stored_is_converted_too(start, seed):
     """The table has the rows up to one moment, and the database the events up to a later one."""
@@ -196,3 +215,10 @@ def test_the_old_table_stays_while_the_old_release_can_return(start):
     node.store.save(node.index + 1, replace(node.config, level=5), [], [])
     node.start()
     assert [] == node.sql("SELECT name FROM sqlite_master WHERE name LIKE '%outage_events%'")
+
+
+def test_a_damaged_event_leaves_a_gap_and_ends_the_conversion(start):
+    node = start(OPEN)
+    node.sql("UPDATE events SET severity = 'damaged' WHERE name = 'node.down'")
+    node.convert()
+    assert not node.store.keeps_events and "record of outages begins" in node.availability()["notes"][0]

@@ -12,6 +12,7 @@ from sqlalchemy import Connection
 from clussvc.consensus.database.event_queries import Condition, one_of
 from clussvc.model.config import Config
 from clussvc.model.facts.texts import facts_of
+from clussvc.model.outages.ledger import RECENT_MAX
 from clussvc.model.outages.outage import Outage, ServiceChange, joined
 from clussvc.model.outages.table import EntryOutages, OutageQuery, OutageRow, OutageTable, ServiceRow, TableGap
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Author
@@ -28,6 +29,8 @@ _NEVER: Final = 2**63 - 1
 """The stored end of an outage that lasts."""
 _SUBJECTS_MAX: Final = 5_000
 """A filter with more subjects than this would exceed the limit of parameters, and is ignored."""
+_SLACK_MS: Final = 2_000
+"""How much two sources may differ about the start of an outage."""
 _BATCH: Final = 1_000
 """How many rows are decoded at once. A longer call would hold the interpreter lock, and delay the core."""
 _MARKS: Final = "began_index, ended_index, log_index, is_undated, is_cut, value"
@@ -43,7 +46,7 @@ def record(connection: Connection, entries: Iterable[EntryOutages]) -> None:
         if entry.missed_after is not None:
             open_gap(connection, entry.missed_after, entry.index, entry.at_ms)
         for outage in entry.outages:
-            _record_outage(connection, outage, entry.index)
+            _record_outage(connection, outage, entry)
         changes = (
             ServiceRow(change=change, index=entry.index, position=position, author=entry.author)
             for position, change in enumerate(entry.changes)
@@ -52,19 +55,25 @@ def record(connection: Connection, entries: Iterable[EntryOutages]) -> None:
         _end_forgotten(connection, entry)
 
 
-def _record_outage(connection: Connection, outage: Outage, index: int) -> None:
-    if outage.withdrawn:
-        _delete_row(connection, outage.id)
-        return
-    stored = _first(connection, "id = ?", outage.id)
-    if outage.continued:
-        stored = stored or _first(connection, "subject = ? AND ended_ms = ?", outage.subject, _NEVER)
+def _record_outage(connection: Connection, outage: Outage, entry: EntryOutages) -> None:
+    index = entry.index
     row = OutageRow(outage=outage, began_index=index, ended_index=0 if outage.ended_ms is None else index, index=index)
-    if stored is None:
-        _write_rows(connection, [row])
-    elif stored.index <= index:  # Otherwise it was copied from a node that is ahead of this one.
+    stored = _first(connection, "id = ?", outage.id) or _twin(connection, outage, entry)
+    if stored is not None and stored.index > index:
+        return  # It was copied from a node that is ahead of this one.
+    if stored is not None:
         _delete_row(connection, stored.outage.id)
-        _write_rows(connection, [_updated(stored, row)])
+    if not outage.withdrawn:
+        _write_rows(connection, [_updated(stored, row) if stored else row])
+
+
+def _twin(connection: Connection, outage: Outage, entry: EntryOutages) -> OutageRow | None:
+    """Return the row that has an older outage under another id, because it was converted or recorded at level 4."""
+    is_new = outage.noticed_ms in (None, entry.at_ms) and not outage.continued
+    clause = f"subject = ? AND log_index < ? ORDER BY {_NEWEST_FIRST} LIMIT {RECENT_MAX}"
+    recent = () if is_new else _select(connection, clause, outage.subject, entry.index)
+    others = (row for row in recent if all(row.outage.id != changed.id for changed in entry.outages))
+    return next((row for row in others if _is_same(row.outage, outage)), None)
 
 
 def _updated(stored: OutageRow, later: OutageRow) -> OutageRow:
@@ -139,33 +148,36 @@ def _fitted(connection: Connection, gap: TableGap, subject: str, rows: Sequence[
     before = _first(connection, f"subject = ? AND began_index <= ? ORDER BY {_NEWEST_FIRST}", subject, gap.after)
     for position, row in enumerate(fitted):
         spans_start = row.began_index <= gap.after
-        if before is not None and (_is_same(before, row) or (before.is_cut and spans_start)):
+        if before is not None and (_is_same(before.outage, row.outage) or (before.is_cut and spans_start)):
             _delete_row(connection, before.outage.id)
             newer = before if before.index > row.index and not before.is_cut else row
             fitted[position] = replace(newer, began_index=min(before.began_index, row.began_index))
             break
-    following = _first(connection, "subject = ? AND began_index > ? ORDER BY began_index", subject, gap.until)
+    clause = f"subject = ? AND began_index > ? ORDER BY began_index LIMIT {RECENT_MAX}"
+    following = _select(connection, clause, subject, gap.until)
+    for position in range(len(fitted))[-RECENT_MAX:]:
+        twin = next((row for row in following if _is_same(fitted[position].outage, row.outage)), None)
+        if twin is not None:
+            following.remove(twin)
+            _delete_row(connection, twin.outage.id)
+            fitted[position] = _updated(fitted[position], twin)
     last = fitted[-1]
-    if following is not None and _is_same(last, following):
-        _delete_row(connection, following.outage.id)
-        fitted[-1] = _updated(last, following)
-    elif last.outage.ended_ms is None:  # Entries after the gap may have shown that it is over.
-        changes = "SELECT log_index, at_ms FROM service_changes WHERE subject = ? AND log_index > ?"
-        ends = connection.exec_driver_sql(f"{changes} ORDER BY 1 LIMIT 1", (subject, max(gap.until, last.index))).all()
-        later = [(following.began_index, following.outage.began_ms)] if following else []
-        later = [end for end in (*map(tuple, ends), *later) if end[0] > last.index]
-        fitted[-1] = _ended(last, *min(later)) if later else last
+    if last.outage.ended_ms is None:  # Entries after the gap may have shown that it is over.
+        changes = "SELECT log_index, at_ms FROM service_changes WHERE subject = ? AND log_index > ? ORDER BY 1 LIMIT 1"
+        ends = [*map(tuple, connection.exec_driver_sql(changes, (subject, max(gap.until, last.index))))]
+        ends += [(row.began_index, row.outage.began_ms) for row in following if row.began_index > last.index]
+        fitted[-1] = _ended(last, *min(ends)) if ends else last
     return fitted
 
 
-def _is_same(earlier: OutageRow, later: OutageRow) -> bool:
-    first, second = earlier.outage, later.outage
-    if first.id == second.id or (first.ended_ms is None and second.continued):
+def _is_same(known: Outage, other: Outage) -> bool:
+    """Return whether two outages of one subject are the same. ``other`` is from a later source."""
+    if known.id == other.id or known.began_ms == other.began_ms:
         return True
-    first_end_ms = first.ended_ms or first.latest_ms
-    return first.began_ms == second.began_ms or max(first.began_ms, second.began_ms) < min(
-        first_end_ms, second.ended_ms or _NEVER
-    )
+    if known.ended_ms is not None:
+        return max(known.began_ms, other.began_ms) < min(known.ended_ms, other.ended_ms or _NEVER)
+    lasted_until_ms = max(known.latest_ms, known.noticed_ms or 0, known.assigned_ms or 0) + _SLACK_MS
+    return other.continued or (other.began_ms <= lasted_until_ms and (other.ended_ms or _NEVER) > known.began_ms)
 
 
 # --- Retention --------------------------------------------------------------------------------------------------------

@@ -26,6 +26,7 @@ ALL: Final = {
         "Client connections to an address that has moved here are being reset, so that the clients reconnect."
     ),
     "console.refused": "The web console cannot be served, or not on all addresses.",
+    "database.history-lost": "The events of an earlier release could not be converted, so its outages are missing.",
     "database.retry": (
         "The configuration database could not be written, and the node tries again. Check the free space."
     ),

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -70,10 +71,10 @@ class HistoryConversion:
             try:
                 yield from self._fill(pending)
                 yield from self._add_facts()
-            except ClusterError as error:
-                if error.code != "database-damaged":
+            except Exception as error:  # A history that cannot be converted must not stop the service.
+                if isinstance(error, ClusterError) and error.code in ("database-unusable", "database-closed"):
                     raise
-                log.warning("database.history-lost", because=error.message)
+                log.warning("database.history-lost", because=f"The stored events cannot be converted: {error!r}")
             with self._store.writing() as connection:
                 stored_events.remove_pending(connection, pending)
 
@@ -119,7 +120,8 @@ def _begin(connection: Connection, index: int, config: Config, now_ms: int) -> N
     if after < index:
         outage_table.open_gap(connection, after, index, now_ms)
         stored_events.add_pending(connection, Pending(after=after, until=index, subjects=subjects_of(config)))
-        stored_events.add_facts(connection, _END)
+        with suppress(LookupError, ValueError, ClusterError):  # The later steps report a damaged event.
+            stored_events.add_facts(connection, _END)
         connection.exec_driver_sql("INSERT OR REPLACE INTO outages_recorded VALUES (1, ?)", (index,))
 
 

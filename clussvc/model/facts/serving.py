@@ -27,6 +27,13 @@ class CheckFails(Fact, code="check-fails"):
         return f"its {self.check} fails ({self.failure})"
 
 
+class CheckHung(Fact, code="check-hung"):
+    """A health check of a running resource has failed after a long wait."""
+
+    def wording(self) -> str:
+        return "its health check failed after a long wait"
+
+
 class CommitsWait(Fact, code="commits-wait"):
     """A primary completes no commits, because too few synchronous replicas acknowledge them."""
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.serving import CheckHung
 from clussvc.model.resources.conditions import Condition
 from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.plugin.sdk.signatures import has_parameters
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 
 SERVED_WITHIN_MS: Final = 10_000
 """A server that has sent data to a client this recently is serving."""
+SLOW_CHECK_MS: Final = 500
+"""The failure of a quicker check is dated well enough by the time of its report."""
 QUIET_START_MS: Final = 5_000
 """Loading for this long is part of an ordinary start, and causes no warning."""
 _SUMMARIES: Final = {
@@ -49,7 +52,7 @@ class ServerHealth:
     ) -> None:
         self._resource, self._pids, self._clock = resource, pids, clock
         self._last: _Report | None = None
-        self._healthy_ms = clock()
+        self._healthy_ms = self._passed_ms = clock()
         self._is_confirmed = False
 
     @property
@@ -98,9 +101,23 @@ class ServerHealth:
         if last is not None:
             self._resource.clear_warning(last.condition.code)
 
+    def poll(self, instance: object, check: Callable[[], object]) -> bool:
+        """Run a check of a running resource. If it fails after a long time, that time is an outage too."""
+        started_ms, is_alive = self._clock(), False
+        try:
+            is_alive = self.run(instance, check)
+        finally:
+            now_ms = self._clock()
+            if not is_alive and now_ms - started_ms >= SLOW_CHECK_MS:
+                # The server may have hung at any time since the last check that it passed.
+                since_passed_ms = now_ms - min(self._passed_ms, started_ms)
+                self._resource.report_serving("health-check", CheckHung(), at_most_ms=since_passed_ms)
+        return is_alive
+
     def run(self, instance: object, check: Callable[[], object], *, may_repeat: bool = True) -> bool:
         """Run a health check of ``instance``. If it reports no condition, the last one has ended."""
         self._is_confirmed = False
+        started_ms = self._clock()
         try:
             is_alive = bool(check())
         except Exception as error:
@@ -114,6 +131,7 @@ class ServerHealth:
                     return self.run(instance, check, may_repeat=False)
             self.clear()
             raise
+        self._passed_ms = started_ms if is_alive else self._passed_ms
         if not self._is_confirmed:
             self.clear()
         if is_alive and (self._last is None or self._last.condition is not Condition.LOADING):

@@ -19,6 +19,7 @@ import pytest
 from clussvc.model.service_log.lines import stamp
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import eventually
+from tests.cluster.quorum.test_missed_outages import outages
 from tests.waiting import wait_until
 
 SCRIPT = "def is_alive(resource): return True\nlooks_alive = is_alive\n"
@@ -38,6 +39,14 @@ def service(cluster, name, kind, *values):
         cluster.command("group", name, "/delete")
 
 
+def downtime_s(group, explanation):
+    """Return the shortest and the longest downtime that an explanation allows."""
+    print(explanation)
+    match = re.search(rf"{group} was down for (up to |between ([\d.]+) and )?([\d.]+) s", explanation)
+    assert match, explanation
+    return float(match[2] or 0 if match[1] else match[3]), float(match[3])
+
+
 @pytest.mark.parametrize(
     ("fault", "truth"),
     [("crash", "the machine rebooted"), ("mute", "NODE1 did not crash"), ("kill_service", "NODE1 kept running")],
@@ -45,15 +54,15 @@ def service(cluster, name, kind, *values):
 def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster, fault, truth):
     first, second, _ = cluster.lab.nodes
     then = stamp(time.time_ns() // 1_000_000)
+    fault_s = time.monotonic()
     getattr(first, fault)()
     cluster.wait_group(second.name, on=second)
     reported = cluster.command("explain", "WEB", "/last", on=second)
     assert "Node NODE1 went down" in reported and "failed over to NODE2" in reported, reported
     assert "Resource WEB IP is online on NODE2" in reported, reported
     assert ("it is not yet known" in reported) == (fault != "kill_service"), reported
-    bound = "at least" if fault == "kill_service" else "about"
-    missed_s = float(re.search(rf"WEB was down for {bound} ([\d.]+) s", reported)[1])
-    assert missed_s >= (0 if fault == "kill_service" else 1.2)
+    shortest_s, longest_s = downtime_s("WEB", reported)
+    assert shortest_s <= time.monotonic() - fault_s and longest_s >= (0 if fault == "kill_service" else 1.2), reported
     assert "cannot be shut down safely" in cluster.command("explain", "NODE3", on=second)
 
     cluster.reset()
@@ -78,7 +87,7 @@ def test_a_power_loss_of_all_nodes_is_in_the_history_with_its_duration(cluster):
 
     reported = cluster.command("explain", "WEB", f"/at:{middle}")
     assert re.search(r"WEB (was|may have been) down\.", reported) and "last sign of life" in reported, reported
-    shortest_s, longest_s = map(float, re.search(r"down for between ([\d.]+) s and ([\d.]+) s", reported).groups())
+    shortest_s, longest_s = downtime_s("WEB", reported)
     assert shortest_s <= time.monotonic() - last_s and dark_s <= longest_s, reported
     assert "was down completely" in run_cli(cluster.lab[1].socket, ["diagnose", f"/since:{since}"]).stdout
     answer = cluster.query("events", "/availability", "/object:WEB", f"/since:{since}", on=cluster.lab[1])
@@ -108,16 +117,19 @@ def test_a_loss_of_quorum_is_explained_during_and_after_it(cluster):
     assert re.search(r"WEB (was|may have been) down\.", explain(f"/at:{middle}"))
 
 
-def test_the_downtime_of_a_hung_server_is_a_lower_bound(cluster):
-    """The server was down from the signal on, but the cluster knows only when its health check gave up."""
+def test_the_downtime_of_a_hung_server_lies_within_its_bounds(cluster):
+    """The server was down from the signal on, but the cluster knows only when its health check last passed."""
     with service(cluster, "SITE", "Generic Script", f"ScriptFilepath={WEB_SERVER}", "Port=8099") as app:
         cluster.command("res", app, "/prop", "IsAlivePollInterval=500")
         cluster.command("group", "SITE", "/online:NODE1", "/wait:60")
         (server,) = (each for each in cluster.lab[1].processes() if app in each.argv)
         os.kill(server.pid, signal.SIGSTOP)
+        hung_ms = time.time_ns() // 1_000_000
         explain = partial(cluster.command, "explain", "SITE", "/last")
         wait_until(lambda: "SITE was down for" in explain(), "the server is back")
-        assert "SITE was down for at least" in explain()
+        (outage,) = outages(cluster.lab[1], "SITE")
+        assert outage["earliest_ms"] <= hung_ms <= outage["latest_ms"], explain()
+        assert downtime_s("SITE", explain())[1] >= (outage["ended_ms"] - hung_ms - 50) / 1_000
         assert re.search(r"SITE .*> ?\d", cluster.command("events", "/availability", "/object:SITE"))
 
 

@@ -1,5 +1,7 @@
 """A node that starts from a snapshot gets the earlier outages from the other nodes."""
 
+from typing import Any
+
 from clussvc.admin.client import connect
 from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.lab import Node, eventually
@@ -7,9 +9,9 @@ from tests.cluster.quorum.test_corrupt_files import make_snapshot, stopped
 from tests.lab.cluster import Cluster
 
 
-def outages(node: Node) -> list[object]:
+def outages(node: Node, group: str = GROUP) -> list[Any]:
     with connect(socket_path=str(node.socket)) as client:
-        return [gap for row in client.call("Insight", "outages") if row["name"] == GROUP for gap in row["gaps"]]
+        return [gap for row in client.call("Insight", "outages") if row["name"] == group for gap in row["gaps"]]
 
 
 def test_a_node_copies_the_outages_before_its_snapshot(cluster: Cluster) -> None:
