@@ -28,6 +28,7 @@ from clussvc.model.monitor_messages import SERVING_LEVEL
 from clussvc.model.outages.ledger import Ledger
 from clussvc.model.outages.node import SIGN_OF_LIFE_MS
 from clussvc.model.outages.outage import Outage
+from clussvc.model.settings import LAN
 from clussvc.state.apply.entry import Applied
 from clussvc.state.apply.outages.recorder import record_outages
 from clussvc.state.updates import Proposal, ReportNodeOutage
@@ -67,7 +68,8 @@ class OutageChecker:
         self._samples: list[_Sample] = []
         self._requests: dict[GroupId, list[tuple[ResourceId, int, int]]] = defaultdict(list)
         """Each change of a resource's wanted state, with the times of its arrival and its commit."""
-        self._detection_ms = 0
+        self._slowest = replace(LAN, lease_ms=0)
+        """The slowest timing so far. A node may use it for a while after a change."""
         self._pauses: dict[NodeId, list[_Sample]] = defaultdict(list)
         self._reported_ms: dict[NodeId, int] = {}
         """When each node made its latest proposal that was committed."""
@@ -97,7 +99,7 @@ class OutageChecker:
         world = self._world
         sample = _Sample(WALL_START_MS + world.now_ms, world.config, set(), set(), set(), self._has_fault())
         self._samples.append(sample)
-        self._detection_ms = max(self._detection_ms, world.timing.down_after_ms())
+        self._slowest = max(self._slowest, world.timing, key=lambda timing: timing.lease_ms)
         for machine in world.nodes.values():
             if machine.is_member:
                 sample.members.add(machine.id)
@@ -116,7 +118,7 @@ class OutageChecker:
         pause, world = self._pauses.pop(node, None), self._world
         if not pause:
             return
-        timing = max((sample.config.timing for sample in (pause[0], pause[-1])), key=lambda timing: timing.lease_ms)
+        timing = self._slowest
         shortest_ms = PAUSE_MS_MIN + timing.heartbeat_interval_ms if world.level >= SERVING_LEVEL else timing.lease_ms
         if pause[-1].at_ms - pause[0].at_ms <= shortest_ms:
             _make_unknown(pause, node)
@@ -201,9 +203,9 @@ class OutageChecker:
     def _width_limit_ms(self, from_ms: int, until_ms: int) -> int:
         """A fault adds its own length, the time to detect it, and the interval of the signs of life."""
         first = bisect_left(self._samples, from_ms, key=lambda sample: sample.at_ms)
-        last = bisect_right(self._samples, until_ms + self._detection_ms, key=lambda sample: sample.at_ms)
+        last = bisect_right(self._samples, until_ms + self._slowest.down_after_ms(), key=lambda sample: sample.at_ms)
         faults = sum(sample.has_fault for sample in self._samples[first:last])
-        return WIDTH_MS + (faults * RESOLUTION_MS + self._detection_ms + SIGN_OF_LIFE_MS if faults else 0)
+        return WIDTH_MS + (faults * RESOLUTION_MS + self._slowest.down_after_ms() + SIGN_OF_LIFE_MS if faults else 0)
 
 
 def _make_unknown(samples: list[_Sample], node: NodeId) -> None:
@@ -218,7 +220,9 @@ def _is_impaired(machine: Machine, now_us: int) -> bool:
         return False
     if not (machine.awake and machine.is_member) or max(machine.stalled_until_us, disk.stalled_until_us) > now_us:
         return True
-    return disk.full or any(monitor.frozen or monitor.dead or monitor.hangs for monitor in machine.monitors.values())
+    return disk.full or any(
+        monitor.frozen or monitor.dead or monitor.hangs or monitor._undoing for monitor in machine.monitors.values()
+    )
 
 
 def _shifted(update: object, by_ms: int):

@@ -167,7 +167,10 @@ class ServingReports:
         self, config: Config, groups: OwnedGroups, cause: OwnerPaused | OwnerCutOff, began: Moment
     ) -> Iterator[Gap]:
         for group in config.groups_owned_by(self._context.node):
-            if any(_is_online(groups, resource) for resource in config.resources_of(group.id)):
+            resources = list(config.resources_of(group.id))
+            # A resource may have failed between the end of a pause and its report.
+            has_failed = isinstance(cause, OwnerPaused) and any(resource.failures for resource in resources)
+            if has_failed or any(_is_online(groups, resource) for resource in resources):
                 yield Gap(group=group.id, key=self._gap_key(cause.code), cause=cause, began=began)
 
     def _gap_key(self, *parts: str) -> str:

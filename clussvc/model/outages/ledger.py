@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.outages.outage import Outage
+from clussvc.model.settings import Timing
 
 RECENT_MAX: Final = 3
 """How many outages and periods of one subject a late report can still correct."""
@@ -54,6 +55,9 @@ class Ledger:
     nodes: Mapping[NodeId, Track] = field(default_factory=dict)
     cluster: Outage | None = None
     """The latest outage of the whole cluster."""
+    former_timing: Timing | None = None
+    timing_changed_ms: int = 0
+    """The slowest of the recent timings, and when the timing last changed. A node may have been lost under it."""
     deleted: Mapping[GroupId, DeletedGroup] = field(default_factory=dict)
     """The latest groups that were deleted. They keep their tracks, for an undo and for a loss that is noticed later."""
 

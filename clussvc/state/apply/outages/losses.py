@@ -13,6 +13,7 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.ledger import Track
 from clussvc.model.outages.node import SIGN_OF_LIFE_MS
 from clussvc.model.outages.outage import Outage
+from clussvc.model.settings import Timing
 from clussvc.state.apply.outages import intervals
 from clussvc.state.apply.outages.recording import STOPPED, Recording
 from clussvc.state.apply.outages.tracks import TrackEditor
@@ -69,18 +70,17 @@ def _is_measured(cause: str) -> bool:
 
 def record_earlier_loss(editor: TrackEditor, loss: Outage, confirmed_ms: int) -> None:
     """Record that the owner may have been lost before the group was last taken offline. Its report will tell."""
-    ends_ms = [until_ms for _, until_ms in editor.track.periods if until_ms is not None]
-    earliest_ms = max(loss.earliest_ms, editor.track.confirmed_ms)
-    if not ends_ms or earliest_ms >= ends_ms[-1]:
-        return
     for position, outage in enumerate(editor.outages):
         if outage.ended_ms is not None and not outage.recovered:  # A start may have succeeded without a report.
             from_ms = max(confirmed_ms, editor.track.confirmed_ms)
             editor.outages[position] = intervals.with_doubt(outage, from_ms, min(loss.latest_ms, outage.ended_ms))
-    offline_ms = min(until_ms for until_ms in ends_ms if until_ms > earliest_ms)
-    start_ms = earliest_ms, max(earliest_ms, min(loss.began_ms, offline_ms - 1)), max(earliest_ms, loss.latest_ms)
-    outage = intervals.ended(editor.outage(loss.cause, loss.node, start_ms), offline_ms, offline_ms)
-    editor.add(replace(outage, recovered=False))
+    for since_ms, offline_ms in editor.track.periods:
+        earliest_ms = max(loss.earliest_ms, editor.track.confirmed_ms, since_ms)
+        if offline_ms is None or earliest_ms >= offline_ms:
+            continue
+        began_ms = max(earliest_ms, min(loss.began_ms, offline_ms - 1))
+        outage = editor.outage(loss.cause, loss.node, (earliest_ms, began_ms, max(began_ms, loss.latest_ms)))
+        editor.add(replace(intervals.ended(outage, offline_ms, offline_ms), recovered=False))
 
 
 def record_return(recording: Recording, report: ReportNodeOutage) -> None:
@@ -127,7 +127,21 @@ def _cluster_outage(recording: Recording, report: ReportNodeOutage, node: str) -
 
 
 def _stopped_by_ms(recording: Recording, report: ReportNodeOutage) -> int:
-    return report.began_ms + max(0, report.uncertainty_ms) + recording.after.timing.release_budget_ms
+    """A service that hangs writes no sign of life, and its resources run until the lease expires."""
+    timing = _timing_at_loss(recording, report)
+    lease_ms = timing.lease_ms if _is_estimate(report) else 0
+    return report.began_ms + max(0, report.uncertainty_ms) + lease_ms + timing.release_budget_ms
+
+
+def _timing_at_loss(recording: Recording, report: ReportNodeOutage) -> Timing:
+    ledger, timing = recording.before.outages, recording.after.timing
+    if ledger.former_timing is None or report.began_ms > ledger.timing_changed_ms + ledger.former_timing.lease_ms:
+        return timing
+    return max(timing, ledger.former_timing, key=lambda candidate: candidate.lease_ms)
+
+
+def _is_estimate(report: ReportNodeOutage) -> bool:
+    return report.uncertainty_ms >= SIGN_OF_LIFE_MS
 
 
 def _narrowed(
@@ -136,9 +150,8 @@ def _narrowed(
     """Return the outage with the node's own account of its start; unchanged if the report is of another loss."""
     assert isinstance(outage.cause, NodeLost)
     # A node that loses its lease may have been unreachable for its clients since the last acknowledgement.
-    from_ms = max(served_from_ms, report.began_ms - recording.after.timing.lease_ms)
+    from_ms = max(served_from_ms, report.began_ms - _timing_at_loss(recording, report).lease_ms)
     until_ms = _stopped_by_ms(recording, report)
-    is_estimate = report.uncertainty_ms >= SIGN_OF_LIFE_MS
     if outage.cause.reported or report.began_ms > (outage.noticed_ms or 0):
         return outage
     if until_ms < served_from_ms and all(since_ms != served_from_ms for since_ms, _ in track.periods):
@@ -147,7 +160,7 @@ def _narrowed(
         return replace(outage, withdrawn=True)
     observed = outage.cause.because
     outage = replace(outage, cause=outage.cause.with_fields(reported=report.because))
-    if is_estimate and (_is_measured(observed) or Withdrew.occurs_in(observed)):
+    if _is_estimate(report) and (_is_measured(observed) or Withdrew.occurs_in(observed)):
         # A disk that fails keeps an old sign of life, which therefore proves only that the node had served until then.
         return replace(outage, earliest_ms=min(max(outage.earliest_ms, from_ms), outage.began_ms))
     latest_ms = min(outage.latest_ms, max(until_ms, served_from_ms))

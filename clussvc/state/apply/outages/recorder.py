@@ -36,6 +36,7 @@ from clussvc.state.updates import (
 
 _DELETION_MS: Final = 60_000
 """A group that leaves service this shortly before its deletion counts as deleted in service."""
+_RECENT_TIMING_MS: Final = 3_600_000
 
 _Key = TypeVar("_Key")
 
@@ -170,20 +171,31 @@ def _record_report(recording: Recording, update: Update) -> None:
 
 
 def _result(recording: Recording) -> Recorded:
-    ledger = recording.before.outages
+    ledger = _with_former_timing(recording)
     editors = (*recording.nodes.values(), *recording.groups.values())
     outages = [outage for editor in editors for outage in editor.changed_outages()]
     if recording.cluster is not None and recording.cluster is not ledger.cluster:
         outages.append(recording.cluster)
     if editors or outages:
         nodes = _tracks(ledger.nodes, recording.nodes)
-        ledger = Ledger(
+        ledger = replace(
+            ledger,
             groups=_group_tracks(recording),
             nodes={key: track for key, track in nodes.items() if key in recording.after.nodes},
             cluster=recording.cluster,
             deleted=recording.deleted,
         )
     return Recorded(ledger, tuple(outages), tuple(recording.service_changes))
+
+
+def _with_former_timing(recording: Recording) -> Ledger:
+    ledger, timing = recording.before.outages, recording.before.timing
+    if timing is recording.after.timing or timing == recording.after.timing or not recording.before.nodes:
+        return ledger
+    former = ledger.former_timing
+    if former is not None and recording.at_ms - ledger.timing_changed_ms < _RECENT_TIMING_MS:
+        timing = max(timing, former, key=lambda candidate: candidate.lease_ms)
+    return replace(ledger, former_timing=timing, timing_changed_ms=recording.at_ms)
 
 
 def _group_tracks(recording: Recording) -> Mapping[GroupId, Track]:

@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.facts.outages import ResourceLost, StoppedToMove, StoppedToRestart
 from clussvc.model.facts.resources.causes import ForcedFailure, MonitorFailed, ProcessEnded, ServerExited
-from clussvc.model.facts.resources.details import StartFailed
+from clussvc.model.facts.resources.details import StartFailed, StaysFailed
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import Group
@@ -97,7 +97,7 @@ class ResourceOutages:
         outage, old = self._editor.open, self._old
         if outage is None or STOPPED not in self._editor.track.impairments or old.released or old.waiting or old.halted:
             return
-        if not any(self._earlier(resource).state is ResourceState.FAILED for resource in self._wanted):
+        if not any(StaysFailed.occurs_in(self._earlier(resource).detail) for resource in self._wanted):
             self._editor.outages[-1] = intervals.with_doubt(outage, self._confirmed_ms, until_ms)
 
     def _record_failure(self, node: NodeId, failure: ResourceFailure) -> None:

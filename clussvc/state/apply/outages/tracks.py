@@ -98,6 +98,10 @@ class TrackEditor:
                 self._merge(replace(intervals.ended(part, part.earliest_end_ms or until_ms, until_ms), recovered=False))
 
     def _merge(self, outage: Outage) -> None:
+        if outage.ended_ms is not None and self.open is not None and intervals.overlap(self.open, outage):
+            # The other impairments may turn out to have ended earlier.
+            earliest_end_ms, ended_ms = self.track.restored_ms
+            self.track = replace(self.track, restored_ms=(earliest_end_ms, max(ended_ms, outage.ended_ms)))
         overlapping = [known for known in self.outages if intervals.overlap(known, outage)]
         if not overlapping:
             self._ids += 1

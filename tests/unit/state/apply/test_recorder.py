@@ -219,7 +219,7 @@ def test_a_blackout_is_narrowed_by_the_sign_of_life(cluster):
     assert [(1, 1_000, 1_000, None)] == cluster.times()
     cluster.report_return(1_000, began_s=400, because=PowerLoss(), whole_cluster=True)
 
-    assert [(399.5, 400, 405.3, None)] == cluster.times()
+    assert [(399.5, 400, 405.8, None)] == cluster.times()
     assert [(400, 400, 405, 1_000)] == cluster.times("")
 
 
