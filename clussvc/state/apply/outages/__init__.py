@@ -1,1 +1,1 @@
-"""Handlers for what nodes report about their own outages."""
+"""The recording of outages, and the handlers for what nodes report of their own outages and interruptions."""

@@ -24,8 +24,6 @@ from clussvc.state.updates import ReportAutonomousRun, ReportInterfaces, ReportS
 
 NETWORK: Final = "network"
 FARM: Final = "farm"
-_REPORTED: Final = "reported "
-"""The prefix of the impairments that an owner has reported."""
 
 CutOffs = Mapping[NodeId, Mapping[int, ClientsCutOff]]
 """The client networks that each node has lost, by their position."""
@@ -37,7 +35,7 @@ def record_gap(recording: Recording, report: ReportServing, gap: ServingGap) -> 
     group, node = config.groups.get(gap.group), config.nodes.get(report.node)
     if group is None or node is None:
         return
-    editor, key = recording.group(group), _REPORTED + (gap.key or code_of(gap.cause))
+    editor, key = recording.group(group), gap.key or code_of(gap.cause)
     began_ago_ms = gap.earliest_ago_ms if gap.began_ago_ms is None else gap.began_ago_ms
     start_ms = at_ms - gap.earliest_ago_ms, at_ms - began_ago_ms, at_ms - max(0, gap.latest_ago_ms)
     outage = replace(editor.outage(gap.cause, node.name, start_ms, planned=gap.planned), certain=gap.certain)
@@ -57,7 +55,7 @@ def end_reported_gaps(recording: Recording, group: Group) -> None:
     """End the gaps of an owner that no longer has the group."""
     editor = recording.group(group)
     for key in editor.track.impairments:
-        if key.startswith(_REPORTED):
+        if key not in (STOPPED, NETWORK, FARM):
             editor.restore(key, 0, recording.at_ms)
 
 
