@@ -46,11 +46,6 @@ PRESENTATION = {
     # These avoid a repetition.
     "cluster_cli/commands/common.py": {"clussvc: "},
     "cluster_cli/lab/main.py": {"lab: "},
-    # These fit a text into another sentence or a table.
-    "types/network/interface_check.py": {
-        "this node",
-        "error.message.replace('this node', trial.node or 'this node', 1)",
-    },
     # This selects the lines of a dead process's output that are logged.
     "monitor_link/post_mortem.py": {"everything was terminated", "the resource monitor"},
 }

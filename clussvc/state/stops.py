@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.events import ResourceKilled
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
@@ -36,7 +37,7 @@ def kill_record(config: Config, resource: ResourceId, node: NodeId, reason: str)
     node_name = config.node_name(node)
     return Record(
         name="resource.killed",
-        message=f"Resource {names[0]} was killed during a planned stop on {node_name}: {reason.rstrip('.')}.",
+        message=ResourceKilled(resource=names[0], node=node_name, notice=reason.rstrip(".")),
         kind="resource",
         object=names[0],
         severity=Severity.ERROR,

@@ -12,7 +12,6 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.engine.cluster import Outcome
-from clussvc.api.results.cluster import ProgressReport
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
 from clussvc.api.support.row_facts import with_text_facts
@@ -159,8 +158,9 @@ def wait_for_outcome(
     return WaitState(answer["progress"]), reason
 
 
-def _why(answer: ProgressReport) -> str:
-    return with_text_facts(answer)["why"] if answer.get("facts") else answer["why"]
+def _why(answer: Mapping[str, Any]) -> str:
+    why: str = with_text_facts(answer)["why"] if answer.get("facts") else answer["why"]
+    return why
 
 
 def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:

@@ -306,6 +306,11 @@ SENTENCES: Final[Mapping[str, Sequence[Wording]]] = {
     "EverythingTerminated.not_suspended": _OBSTACLES,
     "Node.unready ReportUnready.resources": _SUBNETS,
     READINESS_PROBLEM: [*_SUBNETS, _IN_USE],
+    "Kill.message": [
+        Sentence(
+            events.ResourceKilled, "Resource {resource} was killed during a planned stop on {node:word}: {notice}."
+        )
+    ],
     "Group.overlap": [Sentence(suspension.OverlapOnNode, "on {node:word}, {cause:Overlap.cause}")],
 }
 

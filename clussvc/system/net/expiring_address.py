@@ -14,7 +14,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet, PrefixCoversNode
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet, NoSuchInterface, PrefixCoversNode
 from clussvc.system.net import rtnetlink
 from clussvc.system.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.system.net.rtnetlink import Address, Link, Route
@@ -98,8 +98,8 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
     links = rtnetlink.links()
     named = [link for link in links if link.name == interface]
     if interface and not named:
-        names = ", ".join(link.name for link in links)
-        raise ClusterError("no-interface", f"this node has no network interface {interface!r}; it has: {names}")
+        names = tuple(link.name for link in links)
+        raise ClusterError("no-interface", NoSuchInterface(interface=interface, existing=names))
     route = rtnetlink.route_to(address)
     known = rtnetlink.addresses(address.version)
     choice = choose_interface(address, named or links, known, routed=route.index if route else 0)

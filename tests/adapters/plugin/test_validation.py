@@ -123,7 +123,7 @@ def test_built_in_types_report_missing_prerequisites() -> None:
     assert () == ready("Generic Application", CommandLine="sh -c true")
     assert () == ready("Generic Application", CommandLine="/srv/disk/bin/server")
     (problem,) = ready("IP Address", Address="127.0.0.9", SubnetMask="8", Network="nosuch0")
-    assert "this node has no network interface 'nosuch0'" in problem
+    assert "the node has no network interface 'nosuch0'" in problem
     assert () == ready("IP Address", Address="127.0.0.9", SubnetMask="8", Network="lo")
     (problem,) = ready("Generic Service", ServiceName="nosuchservice", InitScriptFolder="/etc/init.d")
     assert "install the service" in problem

@@ -29,7 +29,7 @@ def test_all_verdicts_know_a_problem_that_no_node_has_reported_yet(running):
     running.access.replies = {"NODE2": MISSING, "NODE3": MISSING}
     for question in ("simulate any node down", "explain", "explain NODE1"):
         output = running(question)
-        assert re.search(r"Without NODE1, .* there is no program serve on NODE[23]", output), question
+        assert re.search(r"Without NODE1, .*NODE[23].* there is no program serve", output), question
         assert "tolerates the failure of any one node" not in output and "this node:" not in output
 
 

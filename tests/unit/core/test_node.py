@@ -46,7 +46,9 @@ from clussvc.core.events import (
 from clussvc.core.node import NodeCore
 from clussvc.core.resources import START_REPORT_DELAY_MS
 from clussvc.core.shutdown import TERMINATE_TIMEOUT_MS
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.causes import ProcessExited, WithOutput
 from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
@@ -860,6 +862,24 @@ def test_a_failure_is_reported_even_if_a_restart_fixed_it_first(bench: NodeHarne
     assert [(line.state, line.detail) for line in told.lines] == [(ResourceState.ONLINE, "")]
     assert [(f.resource, f.count, f.detail) for f in told.failures] == [(APP, 2, "1 died")]
     assert "restarted in place" in told.failures[0].because
+
+
+def test_a_detail_that_level_4_stores_in_other_words_is_not_reported_for_ever(bench: NodeHarness) -> None:
+    bench.online()
+    bench.settle_reports()
+    bench.config = replace(bench.config, level=4)
+    epoch = bench.config.groups[GROUP].epoch
+    crash = WithOutput(error=ProcessExited(pid=7, program="/app", status=3), output="oops")
+    bench.monitor(ResourceReported(resource=APP, epoch=epoch, state=ResourceState.FAILED, detail=crash))
+
+    sent = 0
+    while bench.reporting and sent < 10:
+        request, report = bench.reporting.pop(0)
+        bench.commit(as_of_level_4(report), request=request)
+        sent += 1
+
+    assert bench.config.resources[APP].detail == "process 7 (/app) ended with exit status 3: oops"
+    assert sent == 2
 
 
 def test_a_failure_is_recorded_once_however_often_it_is_proposed(bench: NodeHarness) -> None:

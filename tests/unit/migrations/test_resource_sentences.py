@@ -76,6 +76,11 @@ TEXTS = [
     ),
     ("EverythingTerminated.not_suspended", "its reload was running", suspension.CallRunning(call="reload")),
     ("EverythingTerminated.not_suspended", "its processes could not be frozen in time", suspension.NotFrozen()),
+    (
+        "Kill.message",
+        "Resource APP was killed during a planned stop on NODE1: its stop failed: zz.",
+        events.ResourceKilled(resource="APP", node="NODE1", notice="its stop failed: zz"),
+    ),
     ("Group.overlap", "on NODE1, it froze", suspension.OverlapOnNode(node="NODE1", cause="it froze")),
 ]
 

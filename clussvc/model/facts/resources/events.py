@@ -111,6 +111,13 @@ class EventRaised(ResourceNotice, code="resource.event"):
     """A resource has reported an event of its own."""
 
 
+class ResourceKilled(ResourceNotice, code="resource.killed"):
+    """A resource did not stop cleanly in a planned stop, and was killed."""
+
+    def wording(self) -> str:
+        return f"Resource {self.resource} was killed during a planned stop on {self.node}: {self.notice.rstrip('.')}."
+
+
 class WarningCleared(ResourceNotice, code="resource.warning_cleared"):
     """A resource has withdrawn a warning."""
 

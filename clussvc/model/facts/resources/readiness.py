@@ -17,14 +17,42 @@ class NoInterfaceInSubnet(SubnetMissing, code="subnet-missing"):
     """No network interface of the node is in the subnet of the resource's address."""
 
     host_prefix: int
+    node: str = ""
+    """Empty where the text that quotes this one names the node."""
+
+    def _problem(self) -> str:
+        interface = f"network interface of {self.node}" if self.node else "network interface"
+        return f"no {interface} has an address in the subnet of {self.address}"
 
     def wording(self) -> str:
         return (
-            f"no network interface has an address in the subnet of {self.address}. Give the node an address there, or"
+            f"{self._problem()}. Give the node an address there, or"
             " run the group on nodes that have one. Name the interface in the property Network only if that subnet is"
             " on its segment and no node has an address in it. If a router or a load balancer delivers the address,"
             f" use the prefix length {self.host_prefix}"
         )
+
+
+class NoInterfaceToBalance(NoInterfaceInSubnet, code="balancer-subnet-missing"):
+    """No network interface of the node is in the subnet of a load balancer's address."""
+
+    host_prefix: int = 0
+
+    def wording(self) -> str:
+        return f"{self._problem()}. Name the interface in the property Interface, or give the node an address there"
+
+
+class NoSuchInterface(Fact, code="interface-missing"):
+    """The node lacks the network interface that a property names."""
+
+    interface: str
+    existing: tuple[str, ...]
+    node: str = ""
+    """Empty where the text that quotes this one names the node."""
+
+    def wording(self) -> str:
+        problem = f"{self.node or 'the node'} has no network interface {self.interface!r}"
+        return f"{problem}; it has: {', '.join(self.existing)}"
 
 
 class PrefixCoversNode(SubnetMissing, code="prefix-covers-node"):

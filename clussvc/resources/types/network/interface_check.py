@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet, NoSuchInterface
 from clussvc.plugin.types.config_check import Trial
 
 
@@ -18,6 +19,6 @@ def missing_interface(trial: Trial, properties: Collection[str], find: Callable[
     try:
         find()
     except ClusterError as error:
-        if error.code == "no-interface":
-            return [error.message.replace("this node", trial.node or "this node", 1)]
+        if isinstance(error.message, NoSuchInterface | NoInterfaceInSubnet):
+            return [error.message.with_fields(node=trial.node)]
     return []

@@ -20,6 +20,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import NoInterfaceToBalance, NoSuchInterface
 from clussvc.nlb.mac import Address, OperationMode
 from clussvc.nlb.packets.neighbour import solicited_node_group, solicited_node_mac
 from clussvc.system.net import rtnetlink
@@ -52,17 +53,13 @@ def find_link(name: str, address: Address, mode: OperationMode | None = None) ->
     if name:
         link = next((link for link in links if link.name == name), None)
         if link is None:
-            names = ", ".join(link.name for link in links)
-            raise ClusterError("no-interface", f"this node has no network interface {name!r}; it has: {names}")
+            names = tuple(link.name for link in links)
+            raise ClusterError("no-interface", NoSuchInterface(interface=name, existing=names))
     else:
         choice = choose_interface(address, links, rtnetlink.addresses()) if isinstance(address, IPv4Address) else None
         link = choice.link if choice is not None else None
         if link is None:
-            raise ClusterError(
-                "no-interface",
-                f"no network interface of this node has an address in the subnet of {address}:"
-                " name the interface in the property Interface, or give the node an address there",
-            )
+            raise ClusterError("no-interface", NoInterfaceToBalance(address=str(address)))
     if not link.uses_arp:
         raise ClusterError(
             "link-unfit",

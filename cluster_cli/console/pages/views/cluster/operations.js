@@ -76,6 +76,14 @@ function stepState({ status, steps_done: done, failed_step: failed, ended }, at)
   return ended && at > done && h("span.muted", "(not run)");
 }
 
+function errorLines({ error, facts: known }) {
+  const fact = known?.["error/message"];
+  if (fact?.code !== "failure-report") return error.message;
+  const { error: problem, output, result, next_step: step } = fact.fields;
+  return Object.entries({ Error: problem, Output: output, Result: result, Next: step })
+    .map(([label, part]) => part && h("p", h("strong", `${label}: `), part.text ?? part));
+}
+
 function details(operation) {
   const { number, lines, steps, error, left_behind: leftBehind } = operation;
   const step = (name, at) => h("li", capitalized(name.replaceAll("_", " ")), " ", stepState(operation, at));
@@ -86,7 +94,7 @@ function details(operation) {
       badges: statusBadge(operation),
       actions: [cancelButton(operation), abandonButton(operation), dismissButton(operation)],
     }),
-    error && notice(operation.cancelled_by ? "idle" : "bad", error.message),
+    error && notice(operation.cancelled_by ? "idle" : "bad", errorLines(operation)),
     leftBehind && notice("warn", leftBehind),
     card("Details", facts([
       ["Started", [moment(operation.started_ms), " by ", h("bdi", operation.author)]],
