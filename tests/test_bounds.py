@@ -43,7 +43,7 @@ REPLICATED = (
     ("Ledger.groups Ledger.nodes", "one for each group and node, and DELETIONS_MAX", "deletion or eviction"),
     ("Ledger.deleted", "DELETIONS_MAX", "the oldest goes"),
     ("Track.periods Track.outages", "RECENT_MAX", "the oldest goes"),
-    ("Track.impairments Track.restored_ms", "IMPAIRMENTS_MAX", "they end with their causes"),
+    ("Track.impairments Track.reported Track.restored_ms", "IMPAIRMENTS_MAX", "they end with their causes"),
     ("Outage.doubts", "DOUBTS_MAX", "the closest two are merged"),
     ("Config.kills", "KILLS_MAX", "the oldest goes"),
     ("Config.recent", "RECENT_REQUESTS_MAX", "the oldest goes"),

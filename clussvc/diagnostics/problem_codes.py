@@ -103,6 +103,7 @@ GROUPS: Final = {
     "server-busy": "A server has no free connection or thread. It is not restarted.",
     "server-loading": "A server is loading or recovering its data.",
     "server-locked-out": "A server refuses the login of the health check.",
+    "not-serving": "A group's resources run, but one of them serves no clients, or its node reaches nothing.",
     "server-not-ready": "The readiness check of a program fails.",
 }
 

@@ -53,6 +53,11 @@ class CommitClient:
         lines = self.path.read_text().split("\n")[:-1] if self.path.exists() else []
         return [(int(number), float(begun), float(ended)) for number, begun, ended in map(str.split, lines)]
 
+    def failed(self) -> list[tuple[float, float]]:
+        """Return the start and the end of each attempt that has failed."""
+        lines = Path(f"{self.path}.failed").read_text().split("\n")[:-1]
+        return [(float(begun), float(ended)) for begun, ended in map(str.split, lines)]
+
     def wait_for(self, count: int, *, since_s: float, timeout_s: float = 60.0) -> None:
         """Wait until ``count`` commits that started after ``since_s`` are acknowledged."""
         eventually(
@@ -182,7 +187,7 @@ def main(words: Sequence[str], connect: Callable[[str], Connection] = Connection
     address, path, rate_hz, first = words
     addresses = itertools.cycle(address.split(","))
     connection: Connection | None = None
-    with open(path, "w", buffering=1) as output:
+    with open(f"{path}.failed", "w", buffering=1) as failures, open(path, "w", buffering=1) as output:
         for number in itertools.count(int(first)):
             start_s = time.monotonic()
             try:
@@ -190,6 +195,7 @@ def main(words: Sequence[str], connect: Callable[[str], Connection] = Connection
                 connection.execute(f"insert into commits (number) values ({number})")
                 output.write(f"{number} {start_s:.4f} {time.monotonic():.4f}\n")
             except OSError:
+                failures.write(f"{start_s:.4f} {time.monotonic():.4f}\n")
                 if connection is not None:
                     connection.close()
                 connection = None

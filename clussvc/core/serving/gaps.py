@@ -44,6 +44,7 @@ class Gap:
     began: Moment
     ended: Moment | None = None
     certain: bool = True
+    planned: bool = False
 
     def with_ages(self, now_ms: int) -> ServingGap:
         """Return the gap for a proposal at this time."""
@@ -53,6 +54,7 @@ class Gap:
             key=self.key,
             cause=self.cause,
             certain=self.certain,
+            planned=self.planned,
             earliest_ago_ms=now_ms - self.began.earliest_ms,
             began_ago_ms=now_ms - self.began.likely_ms,
             latest_ago_ms=now_ms - self.began.latest_ms,

@@ -28,13 +28,16 @@ from clussvc.state.object_values import secret_texts
 from clussvc.state.updates import ReportServing
 
 PURPOSE: Final = "serving"
-_RUNNING: Final = (ResourceState.ONLINE_PENDING, ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
+_STARTED: Final = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
+_RUNNING: Final = (ResourceState.ONLINE_PENDING, *_STARTED)
 
 
 @dataclass(frozen=True, slots=True)
 class _Problem:
     text: str
     began: Moment
+    continues_start: bool = False
+    """It began before the resource was online, so it prolongs an outage and is no new failure."""
 
 
 class ServingReports:
@@ -60,7 +63,8 @@ class ServingReports:
         if not change.problem:
             self._end_problem(change.resource, change.key, moment)
             return
-        problem = _Problem(without_secrets(change.problem, secret_texts(config)), moment)
+        is_starting = groups.state_of(change.resource) is ResourceState.ONLINE_PENDING
+        problem = _Problem(without_secrets(change.problem, secret_texts(config)), moment, is_starting)
         self._problems[change.resource, change.key] = problem
         # Its end may be the next event, before any step.
         self._open(self._gaps_of(config, groups, change.resource, change.key))
@@ -92,6 +96,7 @@ class ServingReports:
     def import_state(self, problems: Mapping[ResourceId, Mapping[str, str]], groups: OwnedGroups) -> None:
         """Continue with the result of :meth:`export_state`."""
         assert self._context.config is not None
+        self._incarnation_from_ms = 0  # The incarnation continues, and so do the gaps that began during the restart.
         for resource, texts in problems.items():
             for key, text in texts.items():
                 self._problems[resource, key] = _Problem(text, self._now())
@@ -146,11 +151,12 @@ class ServingReports:
 
     def _gaps_of(self, config: Config, groups: OwnedGroups, resource_id: ResourceId, key: str) -> Iterator[Gap]:
         resource, problem = config.resources.get(resource_id), self._problems[resource_id, key]
-        if resource is None or groups.state_of(resource_id) not in _RUNNING or config.level < SERVING_LEVEL:
+        if resource is None or groups.state_of(resource_id) not in _STARTED or config.level < SERVING_LEVEL:
             return
         cause = ResourceNotServing(resource=resource.name, node=self._context.name, problem=problem.text)
         for group in self._groups_that_need(config, groups, resource):
-            yield Gap(group=group, key=self._gap_key(resource_id, key), cause=cause, began=problem.began)
+            gap_key = self._gap_key(resource_id, key)
+            yield Gap(group=group, key=gap_key, cause=cause, began=problem.began, planned=problem.continues_start)
 
     def _groups_that_need(self, config: Config, groups: OwnedGroups, resource: Resource) -> Iterator[GroupId]:
         """Yield the resource's own group, and those of the primaries that have promoted it."""

@@ -104,7 +104,8 @@ def check_interval_ms(config: Config, problem: Problem) -> int:
     if resource is None:
         return 0
     declaration = type_of(config, resource)
-    interval_ms = complete_private(declaration, resource.private).get("CheckInterval")
+    values = complete_private(declaration, resource.private)
+    interval_ms = values.get("CheckInterval", values.get("Interval"))
     if isinstance(interval_ms, int):
         return interval_ms
     is_alive_result = problem.code in (Condition.BUSY.code, Condition.LOCKED_OUT.code)

@@ -40,7 +40,7 @@ def disk_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 code="disk-error",
                 summary=f"writes to the data directory of {name} fail",
                 cause="; ".join(filter(None, (own_error, effect))),
-                next_step=f"Run status on {name} for the error. Check its kernel log and the directory's permissions.",
+                next_step=f"Check the service log and the kernel log of {name}, and the directory's permissions.",
             )
         elif fault is HealthFault.STUCK:
             yield problem(

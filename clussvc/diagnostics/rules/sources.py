@@ -24,6 +24,7 @@ from clussvc.diagnostics.rules import (
 )
 from clussvc.diagnostics.rules import patching as patching
 from clussvc.diagnostics.rules.restore_tests import unproven_backups
+from clussvc.diagnostics.rules.serving import with_serving_problems
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem
 
@@ -92,4 +93,7 @@ def find_problems(snapshot: Snapshot) -> list[Problem]:
     def order(problem: Problem) -> tuple[bool, int]:
         return snapshot.view.leaderless and problem.code == "owner-unreachable", -problem.health.rank
 
-    return sorted((problem for rule in rules for problem in rule(snapshot)), key=order)
+    problems = [problem for rule in rules for problem in rule(snapshot)]
+    if is_current(snapshot.view):
+        problems = with_serving_problems(snapshot.config, problems)
+    return sorted(problems, key=order)

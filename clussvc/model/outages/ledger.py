@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.outages.outage import Outage
 from clussvc.model.settings import Timing
@@ -35,6 +36,13 @@ class Track:
     """For a group: when its pending move or restart was requested."""
     confirmed_ms: int = 0
     """When a node last reported as a member, or when a group was assigned."""
+    reported: Mapping[str, Text] = field(default_factory=dict)
+    """The causes of the impairments that a group's owner has reported, by key. Some of them may have ended."""
+
+    @property
+    def reported_causes(self) -> list[str]:
+        """Why the group does not serve now, according to its owner."""
+        return [self.reported[key] for key in self.impairments if key in self.reported]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

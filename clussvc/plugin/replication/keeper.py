@@ -311,7 +311,10 @@ class SyncSetKeeper(ABC):
                 if step == self._rule:
                     return False
             newcomers = step.replicas - self._rule.replicas - self._counted
+            is_relaxed = 0 < step.count < self._rule.count
             self._require(step)
+            if is_relaxed:
+                self.write_marker()  # PostgreSQL releases the waiting commits only at the next reply of a replica.
             if self._acknowledgers is not None:
                 self._acknowledgers.invite(newcomers, monotonic_ms())
         elif step is not None:

@@ -1,4 +1,4 @@
-"""Pings the host of the witness while this node is the only voter (:mod:`clussvc.core.serving.isolation`).
+"""Pings the host of the witness while this node hears no other one (:mod:`clussvc.core.serving.isolation`).
 
 Unlike a check, a ping is cheap enough to date an outage, and is answered although the witness daemon has stopped.
 """
@@ -17,6 +17,7 @@ from clussvc.system.clock import steady_ms
 from clussvc.system.net.ping import any_replies
 
 INTERVAL_MS: Final = 200
+RETRY_S: Final = 1.0
 LOST_MAX: Final = 3
 """The host counts as silent once more pings than this in a row are lost."""
 
@@ -42,8 +43,11 @@ class WitnessPinger:
         except OSError:
             return
         answered_ms = steady_ms()
-        if not any_replies(addresses, INTERVAL_MS / 2_000):
-            return  # It ignores pings, or is too far away for them. The checks decide.
+        # The checks judge a host that ignores pings, or is too far away to answer them well within the interval.
+        while not any_replies(addresses, INTERVAL_MS / 2_000):
+            if stopping.wait(RETRY_S):
+                return
+            answered_ms = steady_ms()
         self._notify(WitnessPinged(answered_ms=answered_ms))
         lost_ms: list[int] = []
         sent_ms = answered_ms

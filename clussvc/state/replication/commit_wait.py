@@ -29,6 +29,7 @@ class CommitWatch:
 
     def __init__(self, now_ms: int) -> None:
         self._polled_ms = now_ms
+        self._lacks_replica = False
         self._released = -1
         """The position up to which commits could complete at the last poll."""
         self._waiting_ms: tuple[int, int] | None = None
@@ -43,6 +44,7 @@ class CommitWatch:
             if replica.name in rule.replicas and replica.acknowledges
         }
         lacks_replica = len(reached) < rule.count
+        has_lacked, self._lacks_replica = self._lacks_replica, lacks_replica
         if lacks_replica:
             released = self._released
         elif rule.count:
@@ -55,6 +57,9 @@ class CommitWatch:
             return None
         if has_advanced or self._waiting_ms is None:
             self._waiting_ms = before_ms, now_ms
+        elif lacks_replica and not has_lacked and self._waiting_ms[1] == before_ms:
+            # The commits that were in progress at the last poll may have completed before the replica was lost.
+            self._waiting_ms = self._waiting_ms[0], now_ms
         earliest_ms, latest_ms = self._waiting_ms
         if not lacks_replica and now_ms - latest_ms <= SLOW_COMMIT_MS:
             return None

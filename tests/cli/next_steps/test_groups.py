@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.facts.serving import CheckFails, ResourceNotServing
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import PropertyInfo
@@ -18,8 +19,10 @@ from clussvc.state.updates import (
     DenyFailover,
     ReportMissingTypes,
     ReportReloadFailure,
+    ReportServing,
     ReportUnready,
     RequestFailover,
+    ServingGap,
 )
 from tests.cli.fake_access import marker
 from tests.cli.next_steps.user import APP, OTHER, SERVER, VALIDATE, covers
@@ -216,6 +219,29 @@ def test_warnings(user):
     for code in (*WARNINGS, *DATA, *TAKEOVER_CODES, *CONDITIONS):
         user.access.warn(f"{SERVER}#2", code, f"The cause of {code}.")
         user.inspect(code, f"The cause of {code}")
+
+
+@pytest.mark.parametrize(
+    ("problem", "code"),
+    [
+        pytest.param("its queue is full", "not-serving", marks=covers("not-serving")),
+        (CheckFails(check="ReadinessCheck", failure="HTTP 500"), "server-not-ready"),
+    ],
+)
+def test_a_group_that_runs_but_does_not_serve(user, problem, code):
+    user.create()
+    config = user.world.config
+    cause = ResourceNotServing(resource=SERVER, node="n1", problem=problem)
+    gap = ServingGap(group=config.group_named(APP).id, cause=cause, earliest_ago_ms=0, latest_ago_ms=0)
+    report = ReportServing(node=1, incarnation=config.nodes[1].incarnation, gaps=(gap,))
+
+    user.access.report(report)
+    user.inspect(code, problem)
+    user.access.warn(SERVER, "server-not-ready" if code == "server-not-ready" else "other", "It is not ready.")
+    assert ["failed"] == [found["health"] for found in user.problems() if found["code"] == code]
+
+    user.access.report(replace(report, gaps=(replace(gap, ended_ago_ms=0),)))
+    assert "failed" not in [found["health"] for found in user.problems()]
 
 
 @covers("reload-failed")

@@ -1,5 +1,7 @@
 """The in-place restart of a node."""
 
+from dataclasses import replace
+
 from clussvc import api
 from clussvc.api.support.arguments import assigned
 from tests.operations.harness import Scenario
@@ -28,6 +30,28 @@ class FixedProfile(Scenario):
     def check(self, row):
         assert self.timing() == self.before
         assert self.leases_ms in ([[6_000]] if row["status"] == "succeeded" else [[], [6_000]])
+
+
+class LongLeasesRunOut(FixedProfile):
+    """The nodes confirm the short lease only some time after it is stored."""
+
+    def __init__(self):
+        super().__init__()
+        self.polls_left, view = 5, self.access.view
+
+        def slow_view():
+            live = view()
+            if self.leases_ms and self.timing() == self.before and self.polls_left:
+                self.polls_left -= 1
+                peers = {node: replace(peer, has_former_lease=True) for node, peer in live.peers.items()}
+                return replace(live, peers=peers)
+            return live
+
+        self.access.view = slow_view
+
+    def check(self, row):
+        super().check(row)
+        assert row["status"] != "succeeded" or not self.polls_left
 
 
 class AutomaticProfile(FixedProfile):

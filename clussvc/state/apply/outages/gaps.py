@@ -49,6 +49,9 @@ def record_gap(recording: Recording, report: ReportServing, gap: ServingGap) -> 
     elif is_owner and wanted_resources(config, group.id):
         recording.enter_service(group, outage.began_ms)
         editor.impair(key, outage)
+        causes = {**editor.track.reported, key: gap.cause}
+        current = {other: causes[other] for other in editor.track.impairments if other in causes}
+        editor.track = replace(editor.track, reported=current)
 
 
 def end_reported_gaps(recording: Recording, group: Group) -> None:

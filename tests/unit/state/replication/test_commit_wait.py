@@ -32,6 +32,14 @@ def test_a_disconnected_replica_blocks_even_an_idle_primary():
     assert BlockedCommits(replicas=("C",), earliest_ms=200, latest_ms=400) == watch.poll(BOTH, seen(10, B=10), 400)
 
 
+def test_a_commit_in_progress_does_not_date_a_later_disconnection():
+    watch = CommitWatch(0)
+    watch.poll(BOTH, seen(10, B=10, C=5), 200)
+
+    for now_ms in (400, 430):
+        assert 400 == watch.poll(BOTH, seen(20, B=20), now_ms).latest_ms
+
+
 def test_a_lagging_replica_that_advances_blocks_nothing():
     watch = CommitWatch(0)
 
