@@ -82,6 +82,7 @@ CALLS = {
     "stop_left_ms": {"after_failure_ms": 1, "timeout_ms": 1},
     "report_serving": {"key": "key", "problem": "text", "at_least_ms": 1, "at_most_ms": 2},
     "report_waiting": {"subject": "text"},
+    "report_drained": {},
     "limit_processes": {"memory_bytes": 0, "cpu_percent": 0},
     "report_memory_kills": {},
     "process.send_signal": {"number": 0},
