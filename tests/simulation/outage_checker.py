@@ -24,6 +24,7 @@ from clussvc.core.serving.pauses import PAUSE_MS_MIN
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.index import changed_keys
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.monitor_messages import SERVING_LEVEL
 from clussvc.model.outages.ledger import Ledger
 from clussvc.model.outages.node import SIGN_OF_LIFE_MS
@@ -70,6 +71,8 @@ class OutageChecker:
         """Each change of a resource's wanted state, with the times of its arrival and its commit."""
         self._slowest = replace(LAN, lease_ms=0)
         """The slowest timing so far. A node may use it for a while after a change."""
+        self._undated_start_ms = 0
+        """At level 4, the slowest start that was injected. Its reports have no ages."""
         self._pauses: dict[NodeId, list[_Sample]] = defaultdict(list)
         self._reported_ms: dict[NodeId, int] = {}
         """When each node made its latest proposal that was committed."""
@@ -100,6 +103,8 @@ class OutageChecker:
         sample = _Sample(WALL_START_MS + world.now_ms, world.config, set(), set(), set(), self._has_fault())
         self._samples.append(sample)
         self._slowest = max(self._slowest, world.timing, key=lambda timing: timing.lease_ms)
+        if world.level < FACTS_LEVEL:
+            self._undated_start_ms = max(self._undated_start_ms, round(world.behaviour.start_ms[1]))
         for machine in world.nodes.values():
             if machine.is_member:
                 sample.members.add(machine.id)
@@ -205,7 +210,11 @@ class OutageChecker:
         first = bisect_left(self._samples, from_ms, key=lambda sample: sample.at_ms)
         last = bisect_right(self._samples, until_ms + self._slowest.down_after_ms(), key=lambda sample: sample.at_ms)
         faults = sum(sample.has_fault for sample in self._samples[first:last])
-        return WIDTH_MS + (faults * RESOLUTION_MS + self._slowest.down_after_ms() + SIGN_OF_LIFE_MS if faults else 0)
+        return (
+            WIDTH_MS
+            + self._undated_start_ms
+            + (faults * RESOLUTION_MS + self._slowest.down_after_ms() + SIGN_OF_LIFE_MS if faults else 0)
+        )
 
 
 def _make_unknown(samples: list[_Sample], node: NodeId) -> None:

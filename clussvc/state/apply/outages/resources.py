@@ -65,7 +65,7 @@ class ResourceOutages:
         if not self._wanted and self._editor.in_service:
             at_ms = self._editor.leave_service(self._at_ms)
             self._recording.note_change(self._group, "in-service", "offline", at_ms)
-        elif self._wanted and all(map(is_up, self._wanted)):
+        elif self._watched and all(map(is_up, self._watched)):
             self._record_recovery()
 
     def _earlier(self, resource: Resource) -> Resource:
@@ -188,13 +188,23 @@ class ResourceOutages:
         )
 
     def _record_recovery(self) -> None:
-        """Note that all wanted resources are online."""
-        ages_ms = [self._evidence.ages_ms[each.id] for each in self._wanted if each.id in self._evidence.ages_ms]
-        has_started = self._evidence.failures or not all(is_up(self._earlier(resource)) for resource in self._wanted)
+        """Note that all resources are online. That may have ended an outage before the group was taken offline."""
+        editor, known_ms = self._editor, self._evidence.ages_ms
+        ages_ms = [known_ms[resource.id] for resource in self._watched if resource.id in known_ms]
+        has_started = self._evidence.failures or not all(is_up(self._earlier(resource)) for resource in self._watched)
         ended_ms = self._at_ms - min(ages_ms, default=0)
         earliest_end_ms = self._confirmed_ms if has_started and not ages_ms else ended_ms
-        self._recording.enter_service(self._group, ended_ms)
-        self._editor.restore(STOPPED, earliest_end_ms, ended_ms)
+        cut_short = next((outage for outage in reversed(editor.outages) if outage.ended_ms is not None), None)
+        if has_started and cut_short is not None and not cut_short.recovered and cut_short.ended_ms is not None:
+            position = editor.outages.index(cut_short)
+            editor.outages[position] = intervals.ended(
+                cut_short,
+                min(earliest_end_ms, cut_short.earliest_end_ms or ended_ms),
+                min(ended_ms, cut_short.ended_ms),
+            )
+        if self._wanted:
+            self._recording.enter_service(self._group, ended_ms)
+            editor.restore(STOPPED, earliest_end_ms, ended_ms)
 
 
 def _is_still_running(failure: str) -> bool:
