@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from clussvc.model.config import Config
+from clussvc.model.messages import encodable
 from clussvc.model.records import HistoryEntry
 from clussvc.model.resources.starts import MEASURED_DELAY
 from tests.stored_data.cases import Case, Event
@@ -32,7 +33,7 @@ RUNTIME_FIELDS = {
 
 def plain(value: object) -> Any:
     """Return a value in the form of the stored dumps."""
-    return json.loads(msgspec.json.encode(value, enc_hook=dict))
+    return json.loads(msgspec.json.encode(value, enc_hook=encodable))
 
 
 def config_differences(case: Case, config: Config) -> list[str]:

@@ -10,6 +10,8 @@ from prometheus_client.core import Metric
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.metrics.builder import FamilyBuilder
 from clussvc.diagnostics.history.availability import Availability
+from clussvc.diagnostics.observed import is_current
+from clussvc.groups.autonomy.observation import serving_since
 from clussvc.model.outages.availability import GroupAvailability
 from clussvc.model.outages.table import OutageQuery
 
@@ -26,12 +28,18 @@ class AvailabilityCache:
         self._figures: list[GroupAvailability] = []
 
     def figures(self, now_ms: int) -> list[GroupAvailability]:
-        """Return the figures of all groups."""
+        """Return the figures of all groups. The time for which this node has lacked quorum counts as downtime."""
         if not 0 <= now_ms - self._at_ms < REFRESH_MS:
             config, since_ms = self._access.config(), now_ms - PERIOD_MS
             sums = Availability(config, self._access.outages(OutageQuery(since_ms=since_ms, with_texts=False)), now_ms)
             groups = (group for group in config.groups.values() if group.instance_of is None)
-            self._figures = [sums.figures(group, (since_ms, now_ms)) for group in groups]
+            view = self._access.view()
+            isolated_ms = None if is_current(view) or view.outage_ms is None else now_ms - view.outage_ms
+            serving = serving_since(config, view, now_ms)
+            self._figures = [
+                sums.figures(group, (since_ms, now_ms), isolated_ms=isolated_ms, serving_since=serving)
+                for group in groups
+            ]
             self._at_ms = now_ms
         return self._figures
 

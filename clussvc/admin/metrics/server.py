@@ -146,7 +146,7 @@ class _MetricsSource:
             certificates=self._access.certificate_ends(),
             losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
-            availability=self._availability.figures(time.time_ns() // 1_000_000) if can_act else (),
+            availability=self._availability.figures(time.time_ns() // 1_000_000),
             packages=self._access.packages(),
             connections=self._access.connection_counts(),
             published=self._access.published_metrics() if can_act else {},
