@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import zlib
 from collections.abc import Mapping
 from dataclasses import MISSING, fields, is_dataclass, replace
 from functools import cache
@@ -58,7 +59,7 @@ from clussvc.state.format_versions import (
     optional_fields_of,
 )
 from clussvc.state.recent_requests import without_prose
-from clussvc.state.updates import Batch, MoveGroup, Proposal, Update
+from clussvc.state.updates import Batch, Proposal, Update
 
 FORMAT_VERSION: Final = 1
 """The first byte of every encoded value, except proposals and newer configurations."""
@@ -74,8 +75,8 @@ VALUE_BYTES_MAX: Final = 64 * 1024
 """Default size limit of one value, such as a heartbeat or a message between processes."""
 PROPOSAL_BYTES_MAX: Final = 512 * 1024
 """Size limit of a proposal. A log batch holds at most 1 MiB, and the largest property is 288 KiB."""
-MOVE_FACTS_MAX: Final = 500
-"""A drain of the most groups would not fit into a proposal with a fact for every move. No decision depends on them."""
+FACTS_BYTES_MAX: Final = 16 * 1024 * 1024
+"""Size limit of a proposal's facts before their compression. Those of a large batch repeat each other."""
 CONFIG_BYTES_MAX: Final = 256 * 1024 * 1024
 """Size limit of the whole configuration in a snapshot."""
 BATCH_DEPTH_MAX: Final = 4
@@ -93,7 +94,8 @@ _UPDATES: Final[Mapping[str, type[Any]]] = {tag_of(cls): cls for cls in get_args
 _TAGGED: Final = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw])
 _PROPOSAL: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw])
 _AUTHORED: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author])
-_WITH_FACTS: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author, dict[str, Any]])
+_WITH_FACTS: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author, bytes])
+_FACTS: Final = msgspec.msgpack.Decoder(dict[str, Any])
 _AUTHORED_HEAD: Final = b"\x96"
 _FACTS_HEAD: Final = b"\x97"
 """The first bytes of MessagePack arrays of six and of seven elements."""
@@ -107,17 +109,6 @@ _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 # --- proposals -------------------------------------------------------------------------------------------------------
 
 
-def _with_bounded_facts(update: Update) -> Update:
-    """Return the update with plain text as the reason of each move after the first MOVE_FACTS_MAX of a batch."""
-    if not isinstance(update, Batch) or len(update.updates) <= MOVE_FACTS_MAX:
-        return update
-    rest = (
-        replace(part, because=str(part.because)) if isinstance(part, MoveGroup) else part
-        for part in update.updates[MOVE_FACTS_MAX:]
-    )
-    return replace(update, updates=(*update.updates[:MOVE_FACTS_MAX], *rest))
-
-
 def encode_proposal(proposal: Proposal, level: int = LEVEL_MIN) -> bytes:
     """Encode a proposal for a cluster at that functional level.
 
@@ -127,16 +118,17 @@ def encode_proposal(proposal: Proposal, level: int = LEVEL_MIN) -> bytes:
     tag, body = _update_parts(proposal.update, 0)
     message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
     version = max(format_of(proposal.update), FORMAT_OF_LEVEL[min(level, FACTS_LEVEL)])
-    facts = facts_of(_with_bounded_facts(proposal.update)) if version >= _FACTS_FORMAT else {}
-    if facts:
-        message += proposal.author, facts
+    facts = facts_of(proposal.update) if version >= _FACTS_FORMAT else {}
+    compressed = zlib.compress(_encode(facts, "the facts of a proposal", FACTS_BYTES_MAX), 1) if facts else b""
+    if compressed:
+        message += proposal.author, compressed
     elif proposal.author != NOBODY:
         message.append(proposal.author)
     data = None
     try:
         data = _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=version)
     finally:
-        if (data is None or _LARGE_NUMBER.search(data)) and not _numbers_fit(proposal):
+        if (data is None or _LARGE_NUMBER.search(data, 0, len(data) - len(compressed))) and not _numbers_fit(proposal):
             raise ClusterError("not-encodable", f"{tag} contains a number of more than 63 bits; use a smaller one")
     return data
 
@@ -150,8 +142,11 @@ def decode_proposal(data: bytes) -> Proposal:
         body = guard.payload(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
         author = NOBODY
         facts: dict[str, Any] = {}
+        compressed = b""
         if bytes(body[:1]) == _FACTS_HEAD and has_facts(data):
-            request, proposer, at_ms, tag, raw, author, facts = _WITH_FACTS.decode(body)
+            request, proposer, at_ms, tag, raw, author, compressed = _WITH_FACTS.decode(body)
+            encoded = zlib.decompressobj().decompress(compressed, FACTS_BYTES_MAX + 1)
+            facts = _FACTS.decode(guard.payload(encoded, FACTS_BYTES_MAX))
         elif bytes(body[:1]) == _AUTHORED_HEAD:
             request, proposer, at_ms, tag, raw, author = _AUTHORED.decode(body)
         else:
@@ -161,7 +156,7 @@ def decode_proposal(data: bytes) -> Proposal:
         if format_of(proposal.update) > max(data[0], BASE_FORMAT):
             # A release that knows only that format version would skip the field and apply a different update.
             raise _MalformedError(f"{tag} has a field that format version {data[0]} does not have")
-        if _LARGE_NUMBER.search(data) and not _numbers_fit(proposal):
+        if _LARGE_NUMBER.search(data, 0, len(data) - len(compressed)) and not _numbers_fit(proposal):
             raise _MalformedError("it contains a number of more than 63 bits")
     return proposal
 
@@ -430,7 +425,9 @@ class _DecodeGuard:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
         # Untrusted MessagePack can have bad structure, types or strings, or unbounded nesting.
-        if isinstance(error, (_MalformedError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
+        if isinstance(
+            error, (_MalformedError, msgspec.MsgspecError, zlib.error, ValueError, TypeError, RecursionError)
+        ):
             detail = "it is nested too deeply" if isinstance(error, RecursionError) else str(error)
             raise ClusterError(
                 f"malformed-{self._what}",

@@ -21,7 +21,8 @@ from clussvc.groups.switchover import last_reports, open_comparison
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.changes.audit import undone_change
+from clussvc.model.facts.changes.audit import Signed, undone_change, unsigned
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
@@ -375,7 +376,13 @@ def event_of(entry: HistoryEntry) -> EventRow:
         "changes": [*map(encoded, record.changes)],
         "undoes": undone_change(record),
     }
-    return with_row_facts(row)
+    facts = facts_of({"message": unsigned(record.message), "because": record.because})
+    if isinstance(record.message, Signed):
+        signature = {name: value for name, value in record.message.fields.items() if name != "event"}
+        facts["signature"] = {"code": Signed.code, "fields": signature}
+    if facts:
+        row["facts"] = facts
+    return row
 
 
 def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:

@@ -159,6 +159,7 @@ def _numbered_line(event: Mapping[str, Any]) -> str:
 
 
 def _with_units(event: Mapping[str, Any]) -> str:
+    from clussvc.model.facts.changes.audit import Signed
     from clussvc.model.facts.changes.objects import ValueSet, with_values
 
     common = {change["name"] for change in event["changes"]}  # A private property has a prefix there.
@@ -167,7 +168,10 @@ def _with_units(event: Mapping[str, Any]) -> str:
         is_number = isinstance(value.old, int) and isinstance(value.new, int)
         return value.with_fields(in_units=True) if is_number and value.name in common else value
 
-    return with_values(with_text_facts(event)["message"], in_units)
+    stored = with_text_facts(event)["message"]
+    message = with_values(stored, in_units)
+    signature = event.get("facts", {}).get("signature")
+    return Signed(event=message, **signature["fields"]) if signature and message is not stored else message
 
 
 def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:

@@ -50,7 +50,7 @@ async function withUnits(events) {
 
 // Returns the facts of the values that the message of an event quotes.
 function valuesOf({ facts }) {
-  const event = facts?.message?.code === "signed" ? facts.message.fields.event : facts?.message;
+  const event = facts?.message;
   return event?.fields?.values ?? [];
 }
 
