@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, unique
 
 from clussvc.model.config import Config
+from clussvc.model.ids import GroupId
 from clussvc.model.index import index_of
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
@@ -165,6 +166,13 @@ def farms(config: Config) -> list[Farm]:
         if each.type == TYPE_NAME and each.instance_of is None
     )
     return [each for each in found if each is not None]
+
+
+def farms_in(config: Config, group: GroupId) -> list[Farm]:
+    """Return the farms of one group whose properties are valid."""
+    balancers = (resource for resource in config.resources_of(group) if resource.type == TYPE_NAME)
+    candidates = (farm_of(config, resource) for resource in balancers)
+    return [farm for farm in candidates if farm is not None]
 
 
 def farm_of(config: Config, resource: Resource) -> Farm | None:

@@ -13,11 +13,10 @@ from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.records import NOBODY
-from clussvc.nlb.config.properties import TYPE_NAME
 from clussvc.state.apply.network.outages import cut_off_nodes
 from clussvc.state.apply.outages import intervals
 from clussvc.state.apply.outages.recording import STOPPED, Recording, is_up, wanted_resources
-from clussvc.state.farm_state import FarmHealth, farm_of
+from clussvc.state.farm_state import FarmHealth, farms_in
 from clussvc.state.nodes.connectivity import no_problems_reported
 from clussvc.state.resources.client_networks import client_network_of
 from clussvc.state.updates import ReportAutonomousRun, ReportInterfaces, ReportServing, ServingGap
@@ -106,9 +105,8 @@ def record_farm(recording: Recording, parent: Group, *, may_begin: bool) -> None
     config, editor, at_ms = recording.after, recording.group(parent), recording.at_ms
     if not may_begin and FARM not in editor.track.impairments:
         return
-    balancers = (resource for resource in config.resources_of(parent.id) if resource.type == TYPE_NAME)
-    farms = (farm_of(config, resource) for resource in balancers)
-    failed = next((farm for farm in farms if farm and farm.wanted and farm.health is FarmHealth.FAILED), None)
+    farms = farms_in(config, parent.id)
+    failed = next((farm for farm in farms if farm.wanted and farm.health is FarmHealth.FAILED), None)
     if failed is None:
         editor.restore(FARM, at_ms, at_ms)
     elif FARM not in editor.track.impairments:
