@@ -109,7 +109,7 @@ from tests.simulation.logs.base import LogModel
 from tests.simulation.logs.disk import simulated_quorum
 from tests.simulation.logs.model import OrderedLog
 from tests.simulation.logs.switching import SwitchingLog
-from tests.simulation.outage_checker import OutageChecker
+from tests.simulation.outages.checker import OutageChecker
 from tests.simulation.status_checker import StatusChecker
 from tests.simulation.trace_format import format_event
 

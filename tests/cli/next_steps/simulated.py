@@ -9,7 +9,7 @@ from clussvc.model.records import EVERYTHING, NOBODY, HistoryEntry
 from clussvc.state.updates import SetResourceWarning
 from tests.cli.fake_access import FakeAccess
 from tests.simulation.components.scheduler import WALL_START_MS
-from tests.simulation.recorded_outages import outage_table
+from tests.simulation.outages.table import outage_table
 from tests.simulation.world import World
 
 STEP_MS = 50

@@ -11,7 +11,7 @@ from clussvc.state import updates
 from tests.simulation.autonomy.scenario import FARM, SERVER, SETTLE_MS, FarmWorld, Scenario
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import broken_by
-from tests.simulation.recorded_outages import recorded_outages
+from tests.simulation.outages.table import recorded_outages
 
 ALL = {"n1", "n2", "n3"}
 

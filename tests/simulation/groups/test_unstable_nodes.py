@@ -28,7 +28,7 @@ from clussvc.state.updates import (
 )
 from tests.simulation.components.scheduler import WALL_START_MS
 from tests.simulation.mutations.base import broken_by
-from tests.simulation.recorded_outages import recorded_outages
+from tests.simulation.outages.table import recorded_outages
 from tests.simulation.world import World
 
 NAMES = ("n1", "n2", "n3")

@@ -10,7 +10,7 @@ from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.model.levels import LEVEL_MAX
 from tests.simulation.components.machine import Machine
 from tests.simulation.faults.cloned_disks import DETECTION_MS, disk_of, fork, isolate
-from tests.simulation.test_quorum_disk import create
+from tests.simulation.quorum.test_disk import create
 from tests.simulation.world import World
 
 

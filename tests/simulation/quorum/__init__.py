@@ -1,0 +1,1 @@
+"""Scenarios with a quorum disk, and with changes of the quorum."""
