@@ -1,4 +1,4 @@
-"""Commands for resource monitors of release 0.5.0, which keep running after an in-place restart."""
+"""The resource monitors in an in-place restart between release 0.5.0 and this one."""
 
 from __future__ import annotations
 
@@ -21,6 +21,13 @@ def for_any_monitor(command: MonitorCommand) -> MonitorCommand:
     entries += [ProviderSpec(name=point, type="") for point in spec.required_mounts]
     entries += map(_preparation_entry, spec.preparations)
     return OpenResource(spec=replace(spec, providers=(*spec.providers, *entries)))
+
+
+def restart_obstacle(installed: str) -> str:
+    """Return why the service cannot restart in place into the installed release, or an empty string."""
+    if installed.startswith("0.5."):  # It accepts the same protocol version, but lacks the newer fields.
+        return f"release {installed} cannot take over the resource monitors of a newer release"
+    return ""
 
 
 def _preparation_entry(preparation: PreparationSpec) -> ProviderSpec:

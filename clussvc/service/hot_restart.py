@@ -19,6 +19,7 @@ from typing import Any, Final, NoReturn
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
+from clussvc.migrations.monitors import restart_obstacle
 from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.facts.texts import facts_of
@@ -123,6 +124,8 @@ class HotRestart:
         ):
             return f"its watchdog timeout is below {WATCHDOG_S_MIN} s, so the machine might be reset during the restart"
         if self._clock.now_ms() >= self._probed_until_ms:
+            if reason := restart_obstacle(releases()["installed"]):
+                return reason
             try:
                 result = subprocess.run([*_program(), "handover"], capture_output=True, timeout=PROBE_TIMEOUT_S)
             except (OSError, subprocess.SubprocessError) as error:

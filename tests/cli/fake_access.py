@@ -141,6 +141,7 @@ class FakeAccess:
         self.quorum = True
         self.failing: set[str] = set()
         self.lacking_programs: dict[str, list[str]] = {}
+        self.preflight_problems: dict[str, tuple[str, ...]] = {}
         """The command lines that fail the preflight check of a deployment, by node."""
         self.occupied: set[str] = set()
         """Disks that contain data."""
@@ -252,6 +253,7 @@ class FakeAccess:
         programs = [values.get("CommandLine") for _, values in resources]
         lacking = self.lacking_programs.get(node, ())
         problems = [[f"there is no program {name}"] * (name in lacking) for name in programs]
+        problems = [[*found, *self.preflight_problems.get(node, ())] for found in problems]
         return {"problems": problems, "unexamined": [[] for _ in programs]}
 
     def _restart(self, name, process):

@@ -13,6 +13,7 @@ from clussvc.model import ids, settings
 from clussvc.model.properties.changes import PRIVATE_PROPERTIES_MAX
 from clussvc.model.properties.constants import INSTANCES_MAX
 from clussvc.model.resources.conditions import Condition
+from cluster_cli.commands.diagnosis.meanings import all_entries
 from cluster_cli.main import exit_code
 from tests import syntax_trees
 from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, page_id, prose, table_rows, tables
@@ -36,6 +37,11 @@ def constants() -> set[object]:
     }
 
 
+@functools.cache
+def explained_codes() -> set[str]:
+    return {entry.name for entry in all_entries() if entry.kind in ("error", "risk", "warning")}
+
+
 @pytest.mark.parametrize("path", [path for path in PAGES if path.parent.name in ("how-to", "operations")], ids=page_id)
 def test_event_names_and_numbers_exist(path: Path) -> None:
     for span in code_spans(prose(path)):
@@ -49,9 +55,11 @@ def test_event_names_and_numbers_exist(path: Path) -> None:
 
 @pytest.mark.parametrize("path", PAGES, ids=page_id)
 def test_error_codes_exist_and_exit_codes_match_statuses(path: Path) -> None:
+    # tests/test_codes.py checks that the product uses the codes that it explains.
+    explained = {*constants(), *(condition.code for condition in Condition), *explained_codes()}
     for row in table_rows(path, "code"):
         for code in code_spans(row[0]):
-            assert code in constants() or code in {condition.code for condition in Condition}, f"no error {code}"
+            assert code in explained, f"no error {code}"
     for header, rows in tables(path):
         for row in rows:
             if "status" in header and (status := row[header.index("status")]).isdigit():

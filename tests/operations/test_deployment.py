@@ -11,6 +11,8 @@ from clussvc.api.support.roles import Role
 from clussvc.groups.planning.planner import plan
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY
 from clussvc.model.resources.deployments import REVISIONS_KEPT, Revision, trimmed
+from clussvc.plugin.sdk.validation import as_own_problems
+from clussvc.plugin.types import missing
 from clussvc.state.updates import RequestFailover, RestartResources, SetResourceWarning
 from tests.operations.harness import World
 from tests.operations.scenarios.deployment import FARM, Deployed, Releases, program, web
@@ -334,6 +336,18 @@ def test_preflight_refuses_a_deployment_and_a_rollback_and_names_a_node_that_is_
     assert "there is no program /v3" in refusal(world, deploy("/v3")).message
     assert "there is no program /v1" in refusal(world, api.deployment.roll_back("WEB")).message
     assert world.send(api.operation.preview(deploy("/v4")))["warnings"] == ["NODE3 was not checked: it is unreachable."]
+
+
+def test_what_a_script_finds_in_its_own_words_counts_only_where_its_resource_does_not_run():
+    world = Deployed(single())
+    problems = as_own_problems("something listens on my port")
+
+    world.access.preflight_problems = {"NODE1": problems}
+    assert world.send(api.operation.preview(deploy("/v2")))["steps"]
+    world.access.preflight_problems = {"NODE2": problems}
+    assert "something listens on my port" in refusal(world, deploy("/v2")).message
+    world.access.preflight_problems = {"NODE1": as_own_problems(missing(users=["no-such-user"]))}
+    assert "there is no user no-such-user" in refusal(world, deploy("/v2")).message
 
 
 @pytest.mark.parametrize("is_detectable", [True, False])

@@ -21,7 +21,7 @@ from clussvc.groups.replica_users import replica_groups
 from clussvc.model.facts.changes.audit_entries import BackupMade
 from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.objects.groups import Group
-from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
+from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, maintenance_key
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.quorum.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
@@ -65,7 +65,7 @@ class UpkeepHandler(ConsoleAccess):
             raise BadArgument("Maintenance mode applies to the cluster, a node or a group, for at most 7 days.")
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
         if not seconds and maintenance_key(target) not in self.config.holds:
-            self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))
+            self.notes.append(f"The {kind} {target.name} is not in maintenance mode itself, so nothing was changed.")
         until_ms = seconds and int(time.time() + seconds) * 1000
         update = SetMaintenanceMode(key=maintenance_key(target), until_ms=until_ms, left_ms=seconds * 1000)
         replicas = self._replicas_held_with(target, until_ms) if isinstance(target, Group) else []

@@ -575,7 +575,7 @@ DATA: Final = {
     ),
     "disk-stalled": "A write to the database's disk has not completed for a long time. Check the disk.",
     "disks-differ": (
-        "A verification has found differences between the mirror's disks. Run 'cluster mirror verify --repair'."
+        "A verification has found differences between the mirror's disks. Run 'cluster mirror verify GROUP --repair'."
     ),
     "drbd-failed": "A DRBD command has failed. The message has its output.",
     "is-owner": "The mirrored disk is mounted on that node. Move its group first.",

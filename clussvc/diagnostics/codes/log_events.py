@@ -103,7 +103,7 @@ ALL: Final = {
     "service.switch": "A start option has no effect.",
     "service.waits": "The service cannot start yet. The line says what it waits for.",
     "sweep.failed": "Files of a deleted resource or of a finished job could not be removed.",
-    "trace.*": "A debug line of a component that 'cluster log /trace' has selected.",
+    "trace.*": "A debug line of a component that is being traced.",
     "type.broken type.differs": "A resource type cannot be loaded on the node, or differs from the registered one.",
     "types.unknown": "The node could not determine its installed resource types, and tries again.",
     "whereabouts.told whereabouts.refused": (

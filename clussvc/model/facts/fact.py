@@ -47,7 +47,8 @@ class Fact(str):
         """A class without a code only declares fields for its subclasses."""
         own = cls.__annotations__
         assert not any(hasattr(Fact, name) for name in own), f"a field of {cls.__name__} hides a method of str"
-        assert code not in DECLARED, f"the code {code} is taken"
+        holder = DECLARED.get(code, cls)  # A script that is loaded again declares its facts again.
+        assert holder.__qualname__ == cls.__qualname__, f"the code {code} is taken by {holder.__qualname__}"
         cls.code = code
         cls.field_names = cls.field_names.union(own)
         cls.defaults = {**cls.defaults, **{name: vars(cls)[name] for name in own if name in vars(cls)}}

@@ -17,7 +17,6 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.tags import tag_of
 
 MAINTENANCE_S_MAX: Final = 7 * 86_400
-NOT_IN_MAINTENANCE: Final = "The {kind} {name} is not in maintenance mode itself, so nothing was changed."
 
 
 def maintenance_key(target: Config | Node | Group) -> str:

@@ -159,12 +159,12 @@ class Session:
         if (level := self.level) < wanted:
             raise CommandRefused(needs_level(wanted, level))
 
-    def change(self, change: Change) -> None:
-        """Make a change, or in a dry run collect it."""
+    def change(self, change: Change) -> Sequence[str]:
+        """Make a change and return the service's notes on it, or in a dry run collect it."""
         if self.whatif:
             self.collected.append(change)
-            return
-        self._send(change)
+            return ()
+        return self._send(change)
 
     def with_consent(self, send: Callable[[], T]) -> T:
         """Send a request. If the service refuses its risks, collect the consent and send it again."""
@@ -251,8 +251,8 @@ class Session:
             self.stops_before = self.query_stops()
         self.request = os.urandom(12).hex()
 
-    def _send(self, change: Change) -> None:
-        """Make a change with the reason and the consent."""
+    def _send(self, change: Change) -> Sequence[str]:
+        """Make a change with the reason and the consent. Return the notes on it."""
         self.guard_previous_release(change)
         self.sent += change.argument("changes") if change.is_a(api.cluster.change_many) else [change]
         self.begin_change()
@@ -260,9 +260,11 @@ class Session:
         self.with_consent(
             lambda: self.client.send(change, request_id=self.request, reason=self.reason, accept=self.accepted)
         )
+        notes = self.client.notes[known:]
         if self.waits:  # A note may explain the wait, such as for the run of a task.
-            for note in self.client.notes[known:]:
+            for note in notes:
                 self.announce(note)
+        return notes
 
     def progress(self, line: str) -> None:
         """Print a progress line, except with JSON output or /whatif."""

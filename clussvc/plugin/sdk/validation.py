@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.resources.readiness import InUse
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.resources.readiness import InUse, OwnProblem
 from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -53,8 +54,9 @@ def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
 
 def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> Readiness:
     """Call the type's ``ready`` and ``fingerprint`` with the values for this node. Changes nothing."""
+    convert = as_problems if is_built_in(of_type) else as_own_problems
     problems = (
-        _call_with_timeout("ready", lambda: of_type.ready(values), limit_ms)
+        _call_with_timeout("ready", lambda: convert(of_type.ready(values)), limit_ms)
         if has_parameters(of_type.ready, VALUES)
         else ()
     )
@@ -108,6 +110,11 @@ def as_problems(answer: object) -> tuple[str, ...]:
         return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
     return tuple(fitted(_problem(item), PROBLEM_LENGTH_MAX, masking.head) for item in items[:PROBLEMS_MAX] if item)
+
+
+def as_own_problems(answer: object) -> tuple[str, ...]:
+    """Convert the result of the ``ready`` of a script or a plug-in, and mark what it says in its own words."""
+    return tuple(item if isinstance(item, Fact) else OwnProblem(problem=item) for item in as_problems(answer))
 
 
 def _problem(item: object) -> str:

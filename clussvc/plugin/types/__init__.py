@@ -1,6 +1,9 @@
 """What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
 
 from clussvc.model.errors import ClusterError, error_text, exception_text
+from clussvc.model.facts.fact import Fact, Output
+from clussvc.model.facts.resources.causes import ServerExited
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
@@ -49,12 +52,14 @@ __all__ = [
     "Evidence",
     "ExclusiveClaim",
     "ExternalLog",
+    "Fact",
     "FilePattern",
     "Finished",
     "HostNeeds",
     "HostServer",
     "NodeView",
     "OpenPort",
+    "Output",
     "OwnedElsewhere",
     "Process",
     "PropertyInfo",
@@ -67,6 +72,7 @@ __all__ = [
     "ResourceType",
     "ResourceTypeInfo",
     "ResourceView",
+    "ServerExited",
     "StateChangeReason",
     "Trial",
     "Verdict",
@@ -79,4 +85,5 @@ __all__ = [
     "package_hint",
     "text_property",
     "update_warning",
+    "with_remedy",
 ]

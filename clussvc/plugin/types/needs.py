@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.facts.resources.readiness import InUse
+from clussvc.model.facts.resources.readiness import InUse, Lacking
 from clussvc.system.guarded import GuardedPath, UnsafePathError
 from clussvc.system.host.distribution import package_hint
 from clussvc.system.net.freebind import bind_early
@@ -54,14 +54,15 @@ def missing(
     addresses. Programs and files are not checked if they come with the group, such as on a disk that is not mounted
     here. Outside ``ready`` that is unknown, so only the system directories are checked.
     """
-    return (
+    lacking = (
         *(_describe_program(name) for name in programs if not _has_program(name)),
         *(f"there is no file {path}" for path in files if _lacks_file(path)),
         *(f"there is no directory {path}" for path in directories if _lacks_directory(path)),
         *_unknown("user", users, pwd.getpwnam),
         *_unknown("user group", groups, grp.getgrnam),
-        *(_describe_taken(port, address) for port in ports if _is_taken(port, address)),
     )
+    taken = (_describe_taken(port, address) for port in ports if _is_taken(port, address))
+    return (*(Lacking(problem=problem) for problem in lacking), *taken)
 
 
 def may_come_with_a_disk(path: str) -> bool:

@@ -9,7 +9,6 @@ from typing import Final
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.support.arguments import assigned
-from clussvc.model.outages.maintenance_mode import NOT_IN_MAINTENANCE
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import IGNORED, change, flag, option, together
 from clussvc.plugin.commands.kinds import GROUP, NODE, RESOURCE, Amount
@@ -59,13 +58,12 @@ def hold(session: Session, kind: str, name: str | None, seconds: int) -> Screen:
     if kind == "resource":
         session.change(api.resource.set_properties(name or "", [assigned("MaintenanceMode", int(seconds > 0))], []))
         return commands.resource.status(session, name, None)
-    session.change(api.upkeep.hold(kind, name or "", seconds))
-    not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
+    notes = session.change(api.upkeep.hold(kind, name or "", seconds))
     session.client.notes.clear()
     # Run any query, because its answer carries the notes on what is in maintenance mode.
     session.call(api.cluster.version())
-    if not_held:
-        return outcomes.done(not_held[0])
+    if notes and not seconds:  # There was nothing to end.
+        return outcomes.done(notes[0])
     return outcomes.done(
         "Maintenance mode is on: automatic restarts and failovers are off, even if a node fails.\nCommands still "
         "work, a node without quorum still stops its resources, and an unreachable node is still fenced."

@@ -12,6 +12,9 @@ from tests.cli.next_steps.scan import suggesting_codes, suggesting_codes_of
 
 ROOT = Path(__file__).parents[3]
 WITHOUT_COMMAND = {
+    "disk-error",
+    "disk-full",
+    "disk-stuck",
     "host-warning",
     "link-failed",
     "maybe-active",

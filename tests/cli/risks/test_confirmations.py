@@ -87,7 +87,7 @@ def test_dynamic_quorum_survives_a_second_stop(running):
 def test_a_stop_is_risky_if_no_other_node_may_run_a_group(running):
     running("res APP /removeowner:NODE2", "res APP /removeowner:NODE3")
     found = run(running, "node NODE1 /stop /whatif")["impact"]
-    assert [{"group": "WEB", "node": "NODE1", "resources": ["APP"]}] == found["stops"]
+    assert [{"group": "WEB", "node": "NODE1", "resources": ["APP"], "instance": 0}] == found["stops"]
     assert ["cannot-move"] == [each["code"] for each in found["warnings"] if each["risky"]]
 
 

@@ -9,6 +9,7 @@ import pytest
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.outages.ledger import Ledger
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.resources.catalogue import built_in_declarations
@@ -25,9 +26,10 @@ def of_level(level):
 
 
 def without_wording(config):
-    """Blank the texts that ``apply`` has stored, whose wording has changed."""
+    """Blank the texts that ``apply`` has stored, whose wording has changed, and the ledger, which 0.5.0 lacks."""
     return replace(
         config,
+        outages=Ledger(),
         recent={request: refusal is not None for request, refusal in config.recent.items()},
         nodes={key: replace(node, down_because=node.down_because.split(",")[0]) for key, node in config.nodes.items()},
         groups={

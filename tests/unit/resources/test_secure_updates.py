@@ -34,7 +34,7 @@ def test_contradictory_properties_are_refused(change, problem):
 def test_validation_names_the_missing_programs(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
 
-    assert ["klist", "kinit", "nsupdate"] == [each.split()[4] for each in NetworkName.ready(SECURE)]
+    assert ["klist", "kinit", "nsupdate"] == [each.split()[4].rstrip(":") for each in NetworkName.ready(SECURE)]
     assert not NetworkName.ready(SECURE | {"SecureUpdates": 0})
 
 

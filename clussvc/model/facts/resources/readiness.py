@@ -81,9 +81,27 @@ class InUse(Fact, code="in-use"):
         return str(self.problem)
 
 
+class Lacking(Fact, code="prerequisite-missing"):
+    """The node lacks a program, a file, a directory or an account that the resource needs."""
+
+    problem: Text
+
+    def wording(self) -> str:
+        return str(self.problem)
+
+
+class OwnProblem(Fact, code="own-problem"):
+    """The readiness check of a script or a plug-in has found a problem, and describes it in its own words."""
+
+    problem: Text
+
+    def wording(self) -> str:
+        return str(self.problem)
+
+
 def with_remedy(problem: str, remedy: str) -> str:
-    """Append a remedy, which begins with its punctuation, and keep what the problem says about use."""
-    return InUse(problem=problem + remedy) if isinstance(problem, InUse) else problem + remedy
+    """Append a remedy, which begins with its punctuation, to a result of ``missing``, and keep its code."""
+    return problem.with_fields(problem=problem + remedy) if isinstance(problem, (InUse, Lacking)) else problem + remedy
 
 
 class Problems(Fact, code="readiness-problems"):

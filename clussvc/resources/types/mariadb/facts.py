@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.model.facts.fact import Fact, Output
+from clussvc.plugin.types import Fact, Output
 
 
 class Cloned(Fact, code="mariadb-cloned"):

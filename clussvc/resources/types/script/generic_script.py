@@ -37,7 +37,7 @@ from clussvc.model.user_input.spelling import closest_name
 from clussvc.plugin.replication.replica_type import ReplicaType
 from clussvc.plugin.sdk import paths
 from clussvc.plugin.sdk.errors import CallAborted
-from clussvc.plugin.sdk.validation import TRIAL_ID, as_problems
+from clussvc.plugin.sdk.validation import TRIAL_ID, as_own_problems, as_problems
 from clussvc.plugin.takeover import UNREACHABLE, Backlog
 from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
 from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
@@ -286,7 +286,7 @@ class GenericScript(ReplicaType):
         """Check that the script loads on this node, lint it, and call its ``ready``."""
         script = load_script(str(values.get("ScriptFilepath") or ""))
         mistakes = [f"in the script {script.path}, {each}" for each in _mistakes(script)]
-        return (*mistakes, *cls._call_check(script.functions, "ready", values))
+        return (*mistakes, *as_own_problems(cls._call_check(script.functions, "ready", values)))
 
     @classmethod
     def fingerprint(cls, values: Mapping[str, PropertyValue]) -> str:

@@ -12,6 +12,7 @@ from clussvc.admin.typed_queries import NoAnswer
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.readiness import OwnProblem
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
 from clussvc.nlb.balancers import has_balancer
@@ -52,7 +53,8 @@ def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], 
         for resource, paths in zip(resources, answer.unexamined, strict=True):
             reasons: Sequence[str] = problems[resource.id]
             if _runs_on(access.config(), resource, node):
-                reasons = without_own_claims(reasons)
+                # Scripts and plug-ins expect a node without the resource, so they may be describing its own port.
+                reasons = [reason for reason in without_own_claims(reasons) if not OwnProblem.occurs_in(reason)]
             if reasons and resource.id not in unused:
                 nodes_by_problem.setdefault((resource.name, "; ".join(reasons[:3])), []).append(name)
             if paths:

@@ -5,8 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX, shortened
+from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.migration.catalog import _collect
 from clussvc.resources.types.postgresql.replication.slots import parse_slots
@@ -50,6 +51,6 @@ def test_the_command_that_replaces_another_database_fits_into_the_status(name):
     with pytest.raises(ClusterError) as raised:
         upstream.refuse_other_database("7726121884173649633")
 
-    shown = shortened(str(raised.value), DETAIL_LENGTH_MAX)
+    shown = fitted(str(raised.value), DETAIL_LENGTH_MAX)
     assert "are another database" in shown
     assert discard in shown

@@ -12,11 +12,10 @@ from enum import Enum, auto
 from functools import partial
 from typing import Final, TypeVar
 
-from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
-from clussvc.plugin.types import ClusterError, Resource, error_text, update_warning
+from clussvc.plugin.types import ClusterError, Resource, ServerExited, error_text, update_warning
 from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck

@@ -9,9 +9,8 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.types import error_text, missing, package_hint
+from clussvc.plugin.types import error_text, missing, package_hint, with_remedy
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import driver_problems
 
