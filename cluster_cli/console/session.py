@@ -78,11 +78,10 @@ class PageSession(ProgramSession):
         if self.based_on:
             self.call(api.configuration.check_values([*self.based_on]), fresh=not self.whatif)
 
-    def change(self, change: Change) -> None:
+    def change(self, change: Change) -> Sequence[str]:
         if self.based_on and not self.whatif and not change.is_a(*_NOT_IN_BATCHES):
-            self.change_many([change])
-        else:
-            super().change(change)
+            change = api.cluster.change_many([api.configuration.expect([*self.based_on]), change])
+        return super().change(change)
 
     def change_many(self, changes: Sequence[Change]) -> None:
         """Make the changes in one log entry with the comparison of the values that the form showed."""
