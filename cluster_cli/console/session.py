@@ -80,15 +80,17 @@ class PageSession(ProgramSession):
 
     def change(self, change: Change) -> Sequence[str]:
         if self.based_on and not self.whatif and not change.is_a(*_NOT_IN_BATCHES):
-            change = api.cluster.change_many([api.configuration.expect([*self.based_on]), change])
+            change = api.cluster.change_many(self._with_comparison([change]))
         return super().change(change)
 
     def change_many(self, changes: Sequence[Change]) -> None:
-        """Make the changes in one log entry with the comparison of the values that the form showed."""
-        if self.based_on and not self.whatif:
-            changes = [api.configuration.expect([*self.based_on]), *changes]
-            self.based_on = ()  # This change replaces them.
-        super().change_many(changes)
+        super().change_many(self._with_comparison(changes) if self.based_on and not self.whatif else changes)
+
+    def _with_comparison(self, changes: Sequence[Change]) -> list[Change]:
+        """Put the comparison of the values that the form showed into the same log entry as the changes."""
+        comparison = api.configuration.expect([*self.based_on])
+        self.based_on = ()  # These changes replace them.
+        return [comparison, *changes]
 
     def preview(self) -> Any:
         if self.only_collects:
