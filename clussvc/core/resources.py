@@ -13,7 +13,7 @@ from clussvc.core.serving.reports import ServingReports
 from clussvc.groups.autonomy.permits import PeersConsulted
 from clussvc.groups.owner.exposure import UnsuspendableGroups
 from clussvc.groups.owner.failure_queue import FailureQueue
-from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
+from clussvc.groups.owner.overlaps import OverlapTracker
 from clussvc.groups.owner.owned_groups import OwnedGroups
 from clussvc.groups.owner.state_reports import LINES_PER_REPORT_MAX
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
@@ -23,6 +23,7 @@ from clussvc.groups.resources.monitor_session import MonitorSession, ResourcesRe
 from clussvc.groups.resources.property_changes import PropertyChanges
 from clussvc.groups.resources.sync_set_proposals import SyncSetProposals
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.resuming import DeclaredDownInLease, LeftRunning, ReleasedLate
 from clussvc.model.facts.nodes.phases import OwnDeadmanExpired, ResourcesLeft
 from clussvc.model.facts.nodes.releasing import DeadmanExpired
 from clussvc.model.ids import RequestId, ResourceId
@@ -180,7 +181,7 @@ class LocalResources:
         """Drop all groups and have the monitors terminate everything, or with ``suspend``, suspend what they can."""
         context, groups = self._context, self.groups
         lease_ended_ms = context.now_ms if self._lease_until_ms is None else self._lease_until_ms
-        self._expect_release(lease_ended_ms + context.timing.release_budget_ms, LATE)
+        self._expect_release(lease_ended_ms + context.timing.release_budget_ms, ReleasedLate())
         for name in self.monitors.harmless:
             self._releases.released(name, min(lease_ended_ms, context.now_ms))
         self.monitors.end_restart_pauses(context.now_ms)
@@ -233,7 +234,7 @@ class LocalResources:
 
     def declared_down(self) -> None:
         """Note that the others have ended this incarnation although its lease is valid. Call it before the release."""
-        self._expect_release(self._context.now_ms, DECLARED_DOWN)
+        self._expect_release(self._context.now_ms, DeclaredDownInLease())
 
     def found_running(self, resources: Mapping[ResourceId, str], since_ms: int) -> None:
         """Note the resources, with their monitors, that have run since a service was last alive at ``since_ms``."""
@@ -244,7 +245,7 @@ class LocalResources:
             group = config.groups[config.resources[resource].group]
             if not group.autonomous:
                 leased = (monitor for monitor in resources.values() if not is_autonomous(monitor))
-                self._releases.expect(group, leased, since_ms, LEFTOVERS)
+                self._releases.expect(group, leased, since_ms, LeftRunning())
 
     def _expect_release(self, due_ms: int, cause: str) -> None:
         for running in (*self.groups.suspensions(cause, self._context.now_ms), *self.suspended.resuming()):

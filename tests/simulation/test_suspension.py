@@ -5,7 +5,8 @@ import re
 import pytest
 
 from clussvc.diagnostics.explain.placement import explain_group
-from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, OverlapTracker
+from clussvc.groups.owner.overlaps import OverlapTracker
+from clussvc.model.facts.groups.resuming import DeclaredDownInLease, ReleasedLate
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from clussvc.state.apply import suspension
@@ -275,7 +276,7 @@ def test_a_paused_owner_reports_an_overlap_only_if_the_group_was_reassigned():
         assert heal(world, group) != "n1"
         assert [each.record.node for each in world.status.events if each.record.name == "group.overlap"] == ["n1"]
         (overlap,) = overlaps(world)
-        assert (group, LATE) == (overlap.group, overlap.cause)
+        assert (group, ReleasedLate()) == (overlap.group, overlap.cause)
         assert 2_000 < overlap.duration_ms < 3_000
 
 
@@ -309,8 +310,8 @@ def test_a_node_that_was_declared_down_under_a_lease_reports_an_overlap_however_
     with World(nodes=3, log="raft") as world:
         group = running_on_n1(world)
         tracker = OverlapTracker(world.node("n1").id)
-        tracker.expect(world.config.groups[group], [""], 100, DECLARED_DOWN)
-        tracker.expect(world.config.groups[group], [""], 900, LATE)
+        tracker.expect(world.config.groups[group], [""], 100, DeclaredDownInLease())
+        tracker.expect(world.config.groups[group], [""], 900, ReleasedLate())
         tracker.released("", 100)
         cut_off_n1(world)
 

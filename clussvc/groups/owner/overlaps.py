@@ -9,16 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.resuming import DeclaredDownInLease
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.state.updates import Overlap
-
-LATE: Final = "the node did not release its resources within the release budget"
-DECLARED_DOWN: Final = "the node was declared down while its own clock still showed a lease, as after a pause"
-LEFTOVERS: Final = "its processes were still running when the cluster service started"
 
 
 @dataclass(slots=True, kw_only=True)
@@ -54,10 +50,14 @@ class OverlapTracker:
         releases, self._releases = self._releases, {}
         return [
             Overlap(
-                group=group, cause=release.cause, duration_ms=release.late_ms, at_most=release.cause != DECLARED_DOWN
+                group=group,
+                cause=release.cause,
+                duration_ms=release.late_ms,
+                at_most=not DeclaredDownInLease.occurs_in(release.cause),
             )
             for group, release in releases.items()
-            if (release.late_ms or release.cause == DECLARED_DOWN) and self._was_reassigned(release.group, config)
+            if (release.late_ms or DeclaredDownInLease.occurs_in(release.cause))
+            and self._was_reassigned(release.group, config)
         ]
 
     def _was_reassigned(self, before: Group, config: Config) -> bool:

@@ -17,6 +17,8 @@ from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX
 from clussvc.groups.owner.suspension import HeldResource, Suspension
 from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.resuming import PartnerTerminated, SuspendedTooLong
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.facts.resources.suspension import FailedWhileSuspended, NotSuspended
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
@@ -137,13 +139,12 @@ class SuspendedGroups:
     def _end(self, suspension: Suspension, reason: str) -> None:
         self._dirty.add(suspension.group.id)
         if not suspension.terminated_because:
-            suspension.terminated_because = reason[:DETAIL_LENGTH_MAX]
+            suspension.terminated_because = fitted(reason, DETAIL_LENGTH_MAX)
             self._end_partners(suspension)
 
     def _end_partners(self, suspension: Suspension) -> None:
         for partner in self._partners(suspension):
-            other = f"group {suspension.group.name} ({suspension.terminated_because})"
-            self._end(partner, f"it can resume only together with {other}")
+            self._end(partner, PartnerTerminated(group=suspension.group.name, because=suspension.terminated_because))
 
     def _partners(self, suspension: Suspension) -> list[Suspension]:
         replicas = [self._groups[each] for each in sorted(suspension.replica_groups) if each in self._groups]
@@ -255,7 +256,7 @@ class SuspendedGroups:
             if obstacle := rules.resume_obstacle(config, each, self._node):
                 self._end(each, obstacle)
             elif now_ms >= each.since_ms + each.limit_ms:
-                self._end(each, "its SuspendTimeout had passed")
+                self._end(each, SuspendedTooLong())
             else:
                 each.proven = member and rules.is_assigned_back(config, each, self._node)
                 self._wake_at(each.since_ms + each.limit_ms)
@@ -316,7 +317,7 @@ class SuspendedGroups:
             step.ended.append(
                 EndedSuspension(
                     group=suspension.group.id,
-                    cause=suspension.cause[:DETAIL_LENGTH_MAX],
+                    cause=fitted(suspension.cause, DETAIL_LENGTH_MAX),
                     duration_ms=max(1, now_ms - suspension.since_ms) if suspension.confirmed_by else 0,
                     terminated_because=suspension.terminated_because,
                     stall_ms=suspension.stall_ms,

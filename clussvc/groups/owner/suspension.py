@@ -11,6 +11,15 @@ from dataclasses import dataclass, field
 
 from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.resuming import (
+    AssignedMeanwhile,
+    ChangedMeanwhile,
+    DeletedMeanwhile,
+    MustStop,
+    OtherInstanceAssigned,
+    QuorumReplaced,
+    RequestedMeanwhile,
+)
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.objects.groups import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Group
@@ -161,20 +170,20 @@ def resume_obstacle(config: Config, suspension: Suspension, node: NodeId) -> str
     """Return why the group can never resume, or an empty string if it still may."""
     group = config.groups.get(suspension.group.id)
     if group is None:
-        return "it was deleted"
+        return DeletedMeanwhile()
     if config.quorum.generation != suspension.generation:
         # A forced quorum may have dropped entries, so that the same tenure number means something else.
-        return "the quorum was changed or forced"
+        return QuorumReplaced()
     if group.tenure != suspension.group.tenure:
         if group.owner != node:
-            return f"it was assigned to {config.node_name(group.owner)}"
-        return "it was assigned to another node meanwhile, or resources were moved between groups"
+            return AssignedMeanwhile(node=config.node_name(group.owner))
+        return AssignedMeanwhile()
     if group.waiting and group.move is not None:
-        return f"it has to stop ({group.move.because})"
+        return MustStop(because=group.move.because)
     if group.instance_of is not None:
         for other in config.instances_of(group.instance_of):
             if other.id != group.id and other.owned == node:
-                return f"this node was assigned {other.name} instead"
+                return OtherInstanceAssigned(instance=other.name)
     return next(filter(None, (_change(config, each.definition) for each in suspension.held.values())), "")
 
 
@@ -185,13 +194,13 @@ def _change(config: Config, before: Resource) -> str:
     """
     now = config.resources.get(before.id)
     if now is None:
-        return f"resource {before.name} was deleted"
+        return DeletedMeanwhile(resource=before.name)
     if not now.persistent_state:
-        return f"an administrator took resource {now.name} offline"
+        return RequestedMeanwhile(resource=now.name, online=False)
     if now.online_ticket != before.online_ticket:
-        return f"an administrator asked for resource {now.name} to be brought online"
+        return RequestedMeanwhile(resource=now.name, online=True)
     if now.private != before.private or now.effective_private != before.effective_private:
-        return f"the properties of resource {now.name} were changed"
+        return ChangedMeanwhile(resource=now.name)
     return ""
 
 
