@@ -12,7 +12,7 @@ from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import Final
 
-from benchmarks.downtime.setting import SQL, Setting
+from benchmarks.downtime.setting import RECOVERY_LIMIT_S, SQL, Setting
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.lab import Node, Process, signal_all
 from tests.lab.downtime import WEB, WEB_PROGRAM
@@ -115,9 +115,10 @@ def draw(setting: Setting, rng: random.Random) -> list[Injection]:
 
 
 def run(setting: Setting, injections: list[Injection], background: Executor) -> None:
-    """Inject and undo the faults. A command may fail, and may outlast the round."""
+    """Inject and undo the faults. A command may fail, and the round lasts until it has ended."""
     began_s = time.monotonic()
     waiting = [*injections]
+    commands = []
     active: dict[Injection, contextlib.ExitStack] = {}
     with contextlib.ExitStack() as undo_all:
         while waiting or active:
@@ -125,7 +126,7 @@ def run(setting: Setting, injections: list[Injection], background: Executor) -> 
             if waiting and waiting[0].start_s <= elapsed_s:
                 injection = waiting.pop(0)
                 if injection.command:
-                    background.submit(_run_command, injection)
+                    commands.append(background.submit(_run_command, injection))
                 else:
                     undo = active[injection] = undo_all.enter_context(contextlib.ExitStack())
                     undo.enter_context(FAULTS[injection.kind](setting, injection.node))
@@ -133,6 +134,7 @@ def run(setting: Setting, injections: list[Injection], background: Executor) -> 
                 active.pop(injection).close()
             setting.supervisor.tick()
             time.sleep(TICK_S)
+    setting.supervisor.wait(lambda: all(command.done() for command in commands), RECOVERY_LIMIT_S)
 
 
 def _run_command(injection: Injection) -> None:
