@@ -49,8 +49,7 @@ from clussvc.api.requests import plain as plain_request
 from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.messages import Message, Suggestion
-from clussvc.model.records import severities_from
-from clussvc.model.reports import Report, outcome_unknown
+from clussvc.model.reports import Report, outcome_unknown, severities_from
 from clussvc.model.user_input.text import NotUtf8, read_text
 
 if TYPE_CHECKING:

@@ -11,10 +11,11 @@ The cache only saves time and never affects a result. Indexes are immutable and 
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cache
 from itertools import compress
-from operator import is_, is_not
+from operator import attrgetter, is_, is_not
 from typing import Any, Protocol, TypeVar
 
 CACHED_MAX = 8
@@ -136,8 +137,13 @@ def _reuse_index(objects: Mapping[Any, Any]) -> Index | None:
 
 
 def _indexed_alike(old: Named, new: Named) -> bool:
-    same = old.name == new.name and _group_of(old) == _group_of(new) and _parallel(old) == _parallel(new)
-    return same and _type_of(old) == _type_of(new)
+    indexed = _indexed_fields(type(new))
+    return indexed(old) == indexed(new)
+
+
+@cache
+def _indexed_fields(cls: type[Any]) -> Callable[[Any], object]:
+    return attrgetter(*(name for name in ("name", "group", "instance_of", "parallel", "type") if hasattr(cls, name)))
 
 
 def _find(objects: Mapping[Any, Any]) -> Index | None:

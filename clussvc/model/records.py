@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from clussvc.model.facts.fact import Text
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.reports import Severity
+from clussvc.model.reports import Severity, severities_from
 from clussvc.model.tags import tagged
 
 
@@ -89,14 +89,6 @@ def history_entries(index: int, at_ms: int, records: tuple[Record, ...]) -> list
         HistoryEntry(cursor=index * RECORDS_PER_ENTRY_MAX + position, at_ms=at_ms, record=record)
         for position, record in enumerate(records[:RECORDS_PER_ENTRY_MAX])
     ]
-
-
-LEVELS: Final = ("information", "warning", "error")
-
-
-def severities_from(level: str) -> tuple[str, ...]:
-    """Return the severities that pass a filter for this level. An empty level lets all pass."""
-    return LEVELS[LEVELS.index(level) :] if level else LEVELS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
 from clussvc.model.user_input.spelling import closest_name
@@ -28,6 +28,14 @@ class Severity(Enum):
     INFORMATION = "information"
     WARNING = "warning"
     ERROR = "error"
+
+
+LEVELS: Final = ("information", "warning", "error")
+
+
+def severities_from(level: str) -> tuple[str, ...]:
+    """Return the severities that pass a filter for this level. An empty level lets all pass."""
+    return LEVELS[LEVELS.index(level) :] if level else LEVELS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
@@ -116,7 +117,7 @@ def _terminate_leftovers(directory: Path) -> str:
                 case EverythingTerminated(left=left):
                     return f"the leftovers of {', '.join(left)} cannot be terminated" if left else ""
                 case MonitorDied(why=reason):
-                    return reason
+                    return MonitorFailed(monitor="the resource monitor", error=reason)
     except queue.Empty:
         return f"they were not terminated within {TERMINATE_S:g} s"
     except ClusterError as error:

@@ -21,9 +21,8 @@ from clussvc.model.records import (
     Record,
     Selection,
     ValueChange,
-    severities_from,
 )
-from clussvc.model.reports import Severity
+from clussvc.model.reports import Severity, severities_from
 from clussvc.system import codec
 
 HISTORY_LIMIT_MAX: Final = 1_000

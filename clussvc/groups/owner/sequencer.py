@@ -27,7 +27,7 @@ from clussvc.groups.owner.unproven import Capabilities
 from clussvc.groups.resources import check_policy
 from clussvc.groups.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.facts.resources.causes import CheckTimedOut, CheckUnanswered, ForcedFailure, MonitorFailed
+from clussvc.model.facts.resources.causes import CheckTimedOut, CheckUnanswered, ForcedFailure
 from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.facts.resources.readiness import SubnetMissing
 from clussvc.model.ids import GroupId, ResourceId
@@ -212,7 +212,7 @@ class Sequencer:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
             alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
-            self.fail(resource, MonitorFailed(error=reason), now_ms, alone=alone)
+            self.fail(resource, reason, now_ms, alone=alone)
         local.begin_terminate(local.epoch)
 
     def step(

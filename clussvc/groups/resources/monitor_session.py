@@ -33,6 +33,7 @@ from clussvc.groups.resources.monitor_pool import (
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
 from clussvc.model.facts.nodes.releasing import MonitorLeaseExpired
+from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
 from clussvc.model.index import changed_keys, index_of
@@ -316,7 +317,7 @@ class MonitorSession:
         busy = [culprit] if culprit else [resources[key] for key in report.running if key in resources]
         names = " or ".join(repr(resource.name) for resource in busy)
         at_work = f" while {names} was running an entry point" if busy else ""
-        reason = f"{describe_monitor(name, config)} exited: {report.why}{at_work}"
+        reason = MonitorFailed(monitor=describe_monitor(name, config), error=report.why + at_work)
         self._pool.handle_died(name, reason, now_ms)
         harmful = [resources[each] for each in self._pool.isolate(name, report, now_ms) if each in resources]
         for resource in harmful:

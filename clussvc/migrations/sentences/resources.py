@@ -175,7 +175,12 @@ _CAUSES: Final[list[Wording]] = [
         )
         for advice in ("", "; it may need a Host in CheckHeaders")
     ),
-    _whole(causes.MonitorFailed, "error", r"the resource monitor \(process [0-9]+\) (?:exited|was killed) .*"),
+    _Pattern(
+        causes.MonitorFailed,
+        r"((?:a|the|the default|the separate) monitor(?: of .*?)?) exited: (.*)",
+        lambda _, monitor, error: {"monitor": monitor, "error": error},
+        lambda fact, write: f"{fact.monitor} exited: {write(fact.error)}",
+    ),
     _whole(
         causes.ServerExited,
         "error",

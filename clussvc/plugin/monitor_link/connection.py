@@ -506,9 +506,9 @@ class _MonitorProcess:
         how = f"exited with status {status}" if status >= 0 else f"was killed by signal {-status}"
         if status == HUNG_STATUS:
             how = "exited to stop an online call that hung while everything was being terminated"
-        reason = f"the resource monitor (process {self.process.pid}) {how}"
+        reason = f"process {self.process.pid} {how}"
         if self._killed_because:
-            reason = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
+            reason = f"process {self.process.pid} was killed because {self._killed_because}"
         elif status > 0 and status != HUNG_STATUS:
             reason += self._start_error() + f"; see {self._run_dir / LOG_NAME}"
         _log.warning("monitor.exited", because=reason, running=running, status=status, hang=self._hang, output=output)

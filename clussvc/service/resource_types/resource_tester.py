@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.ids import GroupId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -259,7 +260,8 @@ class _LifecycleTest:
         if isinstance(report, ResourceReported):
             return report
         assert isinstance(report, MonitorDied)
-        return ResourceReported(resource=NAME, epoch=1, state=ResourceState.FAILED, detail=report.why)
+        detail = MonitorFailed(monitor="the resource monitor", error=report.why)
+        return ResourceReported(resource=NAME, epoch=1, state=ResourceState.FAILED, detail=detail)
 
     @contextlib.contextmanager
     def _step(self, name: str) -> Iterator[list[str]]:

@@ -51,12 +51,12 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
         return set_ignored_failure(config, resource, update)
     if update.key == PROTECTION_KEY and config.level >= FENCE_WAIT_LEVEL:
         return _set_disk_protection(config, resource, update)
-    node = config.node_name(update.node)
+    node, parent = config.node_name(update.node), parent_name(config, resource)
     records: tuple[Record, ...] = ()
     has_events = code_in(update.key) != FAILED_ATTEMPT
     has_events = has_events and (code_in(update.key) != RELOAD_DUE or config.level < RELOAD_DUE_LEVEL)
     if has_events and update.text and update.key not in resource.warnings:
-        message = events.WarningRaised(resource=resource.name, node=node, notice=update.text)
+        message = events.WarningRaised(resource=resource.name, instance_of=parent, node=node, notice=update.text)
         records = _record("resource.warning", message, update.text, Severity.WARNING)
     is_loss = config.level >= DATA_LOST_LEVEL and code_in(update.key) == DATA_LOST
     if config.groups[resource.group].owned != update.node and not is_loss:
@@ -69,7 +69,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
             config = with_optional_move(config, config.groups[resource.group])
     elif has_events and not update.text and update.key in resource.warnings:
         former = resource.warnings[update.key]
-        records = _cleared(resource, node, update.key, former)
+        records = _cleared(resource, parent, node, update.key, former)
     if RESTART_PENDING_KEY in resource.warnings and RESTART_PENDING_KEY not in warnings:
         resource = replace(resource, replaced={})
     changed = [replace(resource, warnings=warnings)] if warnings != resource.warnings else []
@@ -84,8 +84,10 @@ def _set_disk_protection(config: Config, resource: Resource, update: SetResource
     return Accepted(config=with_resources(config, [replace(resource, disk_protection=protection)]))
 
 
-def _cleared(resource: Resource, node: str, key: str, former: str) -> tuple[Record, ...]:
-    message: events.ResourceEvent = events.WarningCleared(resource=resource.name, node=node, notice=former)
+def _cleared(resource: Resource, parent: str, node: str, key: str, former: str) -> tuple[Record, ...]:
+    message: events.ResourceEvent = events.WarningCleared(
+        resource=resource.name, instance_of=parent, node=node, notice=former
+    )
     if key == RESTART_PENDING_KEY and isinstance(former, RestartPending):
         message = events.RestartNoLongerNeeded(resource=resource.name, node=node, properties=former.properties)
     return _record("resource.warning_cleared", message, former, Severity.INFORMATION)
@@ -97,7 +99,8 @@ def report_resource_event(config: Config, update: ReportResourceEvent) -> Result
     if isinstance(resource, Report):
         return resource
     node, severity = config.node_name(update.node), Severity.ERROR if update.error else Severity.WARNING
-    message = events.EventRaised(resource=resource.name, node=node, notice=update.text)
+    parent = parent_name(config, resource)
+    message = events.EventRaised(resource=resource.name, instance_of=parent, node=node, notice=update.text)
     return Accepted(config=config, records=_record("resource.event", message, update.text, severity))
 
 
@@ -108,7 +111,13 @@ def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result
         return resource
     node, info = config.node_name(update.node), find_type(config, resource.type)
     rejected = tuple(update.rejected)
-    message = events.ReloadRejected(resource=resource.name, node=node, properties=rejected, error=update.reason)
+    message = events.ReloadRejected(
+        resource=resource.name,
+        instance_of=parent_name(config, resource),
+        node=node,
+        properties=rejected,
+        error=update.reason,
+    )
     records = _record("resource.reload_failed", message, update.reason, Severity.ERROR)
     current = complete_private(info, resource.private) if info is not None else resource.private
     if any(current.get(name) != value for name, value in update.rejected.items()):

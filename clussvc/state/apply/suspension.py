@@ -16,7 +16,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.state.result import Accepted, Result, event_records, find_group, find_node, with_groups
+from clussvc.state.result import Accepted, Result, event_records, find_group, find_node, parent_name, with_groups
 from clussvc.state.updates import (
     EndedSuspension,
     EndWaits,
@@ -33,20 +33,27 @@ def report_suspensions(config: Config, update: ReportSuspensions) -> Result:
     if isinstance(node, Report):
         return node
     known = (each for each in update.suspensions if each.group in config.groups)
-    records = (record for each in known for record in _records(each, config.groups[each.group].name, node.name))
+    records = (record for each in known for record in _records(config, each, node.name))
     return Accepted(config=config, records=tuple(records))
 
 
-def _records(ended: EndedSuspension, group: str, node: str) -> tuple[Record, ...]:
-    times = {"duration_ms": ended.duration_ms, "stall_ms": ended.stall_ms}
-    message: SuspensionEnded = GroupResumed(group=group, node=node, cause=ended.cause, **times)
+def _records(config: Config, ended: EndedSuspension, node: str) -> tuple[Record, ...]:
+    group = config.groups[ended.group]
+    message: SuspensionEnded = GroupResumed(
+        group=group.name,
+        instance_of=parent_name(config, group),
+        node=node,
+        cause=ended.cause,
+        duration_ms=ended.duration_ms,
+        stall_ms=ended.stall_ms,
+    )
     if ended.terminated_because:
-        message = GroupTerminated(group=group, node=node, cause=ended.cause, obstacle=ended.terminated_because, **times)
+        message = GroupTerminated(**message.fields, obstacle=ended.terminated_because)
     return event_records(
         message.code,
         message,
         kind="group",
-        subject=group,
+        subject=group.name,
         because=ended.cause,
         severity=Severity.WARNING,
         node=node,

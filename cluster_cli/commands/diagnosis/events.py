@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused, at_level
 from clussvc.api.support.row_facts import with_text_facts
-from clussvc.model.records import LEVELS, Selection
+from clussvc.model.records import Selection
+from clussvc.model.reports import LEVELS
 from clussvc.plugin.commands.declaration import flag, option, query, together
 from clussvc.plugin.commands.kinds import TIME, Choice, Number, Word
 from clussvc.plugin.commands.output import screen

@@ -327,8 +327,8 @@ def test_the_message_about_a_dead_monitor_names_it(bench: NodeHarness) -> None:
     emitted = [*bench.monitor(MonitorDied(why="signal 9")), *bench.monitor(MonitorDied(why="signal 9"), name=OWN)]
 
     assert [action.record.message for action in emitted if isinstance(action, LogRecord)] == [
-        "The default monitor exited: signal 9; starting a new one.",
-        "The separate monitor of resource 'own' exited: signal 9; starting a new one.",
+        "The default monitor exited (signal 9); starting a new one.",
+        "The separate monitor of resource 'own' exited (signal 9); starting a new one.",
     ]
 
 

@@ -7,6 +7,7 @@ import pytest
 from clussvc.migrations.sentences.resources import READINESS_PROBLEM
 from clussvc.migrations.sentences.translation import read_event, read_text, write_text
 from clussvc.model.facts.resources import causes, details, events, readiness, restarts, suspension
+from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.facts.resources.failures import FailureKind, failure_in
 from clussvc.model.security.quoted_output import event_without_output, without_output
 from clussvc.state.result import event_records
@@ -118,3 +119,12 @@ def test_a_stored_failure_gets_its_facts():
     assert (failed.kind, failed.exit_status, failed.failures, failed.late_ms) == ("exit", 3, 2, 4_000)
     assert restarts.FailoverRequested.occurs_in(record.because)
     assert "zz" not in f"{event_without_output(record)} {event_without_output(stored)}"
+
+
+@pytest.mark.parametrize("monitor", ["the default monitor", "the separate monitor of resource 'DB'"])
+def test_the_death_of_a_monitor_keeps_its_fact_at_level_4(monitor):
+    error = "the resource monitor (process 7) was killed by signal 9"
+    failure = MonitorFailed(monitor=monitor, error=error)
+
+    assert write_text(failure) == f"{monitor} exited: {error}"
+    assert MonitorFailed.within(read_text(write_text(failure), "ResourceFailure.detail")).fields == failure.fields

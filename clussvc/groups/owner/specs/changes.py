@@ -94,7 +94,7 @@ class SpecChanges:
                 continue
             is_same = (old.maintenance, old.pending_timeout_ms) == (resource.maintenance, resource.pending_timeout_ms)
             is_same = is_same and old.required_mounts == resource.required_mounts
-            if is_same and old.effective_private == resource.effective_private:
+            if is_same and _runs_with_same_values(old, resource):
                 continue
             if local.state is ResourceState.OFFLINE_PENDING and is_task(resource):
                 self._pending.append(resource.id)  # Its stop waits until the record of its run is stored.
@@ -184,3 +184,9 @@ def _checkpoint_facts(config: Config) -> set[tuple[ResourceId, str, bool, bool, 
         (checkpoint.resource, checkpoint.id, checkpoint.secret, not checkpoint.content, limits[checkpoint.id])
         for checkpoint in config.checkpoints.values()
     }
+
+
+def _runs_with_same_values(old: Resource, new: Resource) -> bool:
+    if (old.private, old.pinned, old.reload_failure) == (new.private, new.pinned, new.reload_failure):
+        return True  # Most changes are of the state, and this is much faster.
+    return old.effective_private == new.effective_private

@@ -27,7 +27,7 @@ def explained(*reasons: str) -> str:
 
 def main_reason(because: str) -> str:
     """Return a reason without its details."""
-    return because.clauses[0] if isinstance(because, Explained) else because
+    return main_reason(because.clauses[0]) if isinstance(because, Explained) else because
 
 
 class ClusterIsNew(Fact, code="cluster-is-new"):

@@ -23,7 +23,7 @@ class NodeWentDown(Fact, code="node.down"):
     """No heartbeats could be counted until just before."""
 
     def wording(self) -> str:
-        earlier = " Quorum had only just returned, so it may have failed much earlier."
+        earlier = " Quorum had only just returned, so the silence was not measured before."
         return f"Node {self.node} went down: {self.because}.{earlier if self.follows_quorum_loss else ''}"
 
 

@@ -59,10 +59,11 @@ class ServerExited(Fact, code="server-exited"):
 class MonitorFailed(Fact, code="monitor-failed"):
     """The resource monitor has exited, so all of its resources count as failed."""
 
+    monitor: str
     error: Text
 
     def wording(self) -> str:
-        return str(self.error)
+        return f"{self.monitor} exited ({self.error})"
 
 
 class ForcedFailure(Fact, code="forced-failure"):

@@ -124,4 +124,4 @@ class NotReady(Fact, code="program-not-ready"):
     error: Output
 
     def wording(self) -> str:
-        return f"it is not ready: {self.error}"
+        return f"it is not ready, because {self.error}"

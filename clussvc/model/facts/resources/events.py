@@ -18,7 +18,11 @@ class ResourceEvent(Fact):
     resource: str
     node: str
     instance_of: str = ""
-    """The resource of a parallel group that this one is an instance of. The events of states show that name."""
+    """The resource of a parallel group that this one is an instance of."""
+
+    def subject(self) -> str:
+        """Return the start of a sentence that goes on to name the node, which identifies an instance."""
+        return f"Resource {self.instance_of or self.resource}"
 
 
 class ResourceFailed(ResourceEvent, code="resource.failed"):
@@ -56,7 +60,7 @@ class ResourceFailed(ResourceEvent, code="resource.failed"):
         loop = " in a crash loop" if CrashLoop.occurs_in(self.failure) else ""
         latest = ", most recently" if self.failures > 1 else ""
         cause = cause_of(self.failure).rstrip(".")
-        return f"Resource {self.instance_of or self.resource} failed{often} on {self.node}{loop}{latest}: {cause}."
+        return f"{self.subject()} failed{often} on {self.node}{loop}{latest}: {cause}."
 
 
 class FailureHandled(Fact, code="failure-handled"):
@@ -75,14 +79,14 @@ class ResourceOnline(ResourceEvent, code="resource.online"):
     """A resource has come online."""
 
     def wording(self) -> str:
-        return f"Resource {self.instance_of or self.resource} is online on {self.node}."
+        return f"{self.subject()} is online on {self.node}."
 
 
 class ResourceOffline(ResourceEvent, code="resource.offline"):
     """A resource has gone offline."""
 
     def wording(self) -> str:
-        return f"Resource {self.instance_of or self.resource} is offline on {self.node}."
+        return f"{self.subject()} is offline on {self.node}."
 
 
 class ReportedByOwner(Fact, code="reported-by-owner"):
@@ -100,7 +104,7 @@ class ResourceNotice(ResourceEvent):
     notice: Text
 
     def wording(self) -> str:
-        return f"Resource {self.resource} on {self.node}: {self.notice.rstrip('.')}."
+        return f"{self.subject()} on {self.node}: {self.notice.rstrip('.')}."
 
 
 class WarningRaised(ResourceNotice, code="resource.warning"):
@@ -122,7 +126,7 @@ class WarningCleared(ResourceNotice, code="resource.warning_cleared"):
     """A resource has withdrawn a warning."""
 
     def wording(self) -> str:
-        return f"Resource {self.resource} no longer reports: {self.notice.rstrip('.')}."
+        return f"{self.subject()} on {self.node} no longer reports: {self.notice.rstrip('.')}."
 
 
 class RestartNoLongerNeeded(ResourceEvent, code="resource.warning_cleared.restart"):
@@ -142,7 +146,7 @@ class ReloadRejected(ResourceEvent, code="resource.reload_failed"):
 
     def wording(self) -> str:
         problem = f"could not reload {', '.join(self.properties)} on {self.node} and keeps the previous values"
-        return f"Resource {self.resource} {problem}: {self.error.rstrip('.')}."
+        return f"{self.subject()} {problem}: {self.error.rstrip('.')}."
 
 
 class GroupStateEvent(Fact):

@@ -6,6 +6,7 @@ A resource type gives its own obstacles as plain text. They last, so the next su
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.facts.groups.events import GroupEvent
 
 
 class PassingObstacle(Fact):
@@ -109,10 +110,9 @@ class FailedWhileSuspended(Fact, code="failed-while-suspended"):
         return f"resource {self.resource} failed: {self.failure.rstrip('.')}"
 
 
-class SuspensionEnded(Fact):
+class SuspensionEnded(GroupEvent):
     """The end of a group's suspension."""
 
-    group: str
     node: str
     duration_ms: int
     stall_ms: int
@@ -123,7 +123,7 @@ class SuspensionEnded(Fact):
         return f"was suspended on {self.node} for {self.duration_ms / 1000:.2f} s{stall}"
 
     def _sentences(self, outcome: str) -> str:
-        return f"Group {self.group} {outcome}. It had to stop serving because {self.cause}."
+        return f"{self.subject()} {outcome}. It had to stop serving because {self.cause}."
 
 
 class GroupResumed(SuspensionEnded, code="group.resumed"):

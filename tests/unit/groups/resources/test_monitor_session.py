@@ -137,5 +137,5 @@ def test_only_the_exit_of_a_wanted_monitor_is_a_crash(monitoring):
     assert monitoring.handle_died("unknown", MonitorDied(why="signal 9"), None, 0) is None
     death = monitoring.handle_died("", MonitorDied(why="signal 9"), None, 0)
     assert death is not None
-    assert death.reason == "the default monitor exited: signal 9"
+    assert death.reason.fields == {"monitor": "the default monitor", "error": "signal 9"}
     assert not monitoring.clean
