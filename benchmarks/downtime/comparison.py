@@ -70,7 +70,7 @@ def mismatches(
             yield Mismatch(outage.began_s, f"{text} into an outage of {outage.ended_s - outage.began_s:.2f} s")
     for row in recorded:
         # The end is when the owner learned of it, so only the start is a claim that the client can refute.
-        from_s, until_s = row.latest_s + interval_s, min(row.latest_s + START_S, row.ended_s - interval_s)
+        from_s, until_s = row.latest_s + interval_s, min(row.latest_s + START_S, row.earliest_end_s - interval_s)
         within = [request for request in requests if from_s < request.begun_s and request.ended_s < until_s]
         if within and within[0].is_served:
             text = f"the client was served {within[0].begun_s - row.latest_s:.2f} s after the latest start of an outage"

@@ -517,10 +517,11 @@ class NodeCore:
         # Without a quorum disk, heartbeats only extend the lease. One that is valid now had no gap in between.
         unbroken = disk is None and self._quorum.until_ms() > context.now_ms
         table, adapting, returned_ms = context.table, self._timing.adapting, returned_after_ms(context.timing)
-        pauses = self._resources.serving.pauses
+        pauses, silences = self._resources.serving.pauses, self._resources.serving.silences
         for received in event.heartbeats:
             assert received.received_ms <= context.now_ms, (received, context.now_ms)
             pauses.heartbeat_received(received.received_ms)
+            silences.heartbeat_received(received)
             if not unbroken:
                 self._check_lease(received.received_ms)
             silent_ms = table.silent_ms(received.heartbeat.sender, received.received_ms)

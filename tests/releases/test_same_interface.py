@@ -46,7 +46,11 @@ CHANGED_EXIT_CODES = {
 VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.{} = "
 CHANGED_OUTPUT = {
     "values": tuple(VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version")),
-    "tables": (r": cluster group list \| ",),  # The command wins over a group with that name.
+    "tables": (
+        r": cluster group list \| ",  # The command wins over a group with that name.
+        r"\| Note: Node NODE1 is not an active member",  # These two are messages below a table, and were reworded.
+        r"\| .* it was told to fail\.$",
+    ),
 }
 """Patterns of the table rows and JSON values that are meant to differ."""
 

@@ -13,10 +13,11 @@ from clussvc.core.context import NodeContext
 from clussvc.core.serving.gaps import Gap, GapQueue, Moment
 from clussvc.core.serving.isolation import IsolationWatch
 from clussvc.core.serving.pauses import PauseWatch
+from clussvc.core.serving.silences import SilenceWatch
 from clussvc.groups.owner.owned_groups import OwnedGroups
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.model.config import Config
-from clussvc.model.facts.serving import OwnerCutOff, OwnerPaused, ResourceNotServing
+from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import SERVING_LEVEL, ServingChanged
 from clussvc.model.objects.resources import Resource
@@ -46,6 +47,7 @@ class ServingReports:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self.pauses = PauseWatch()
+        self.silences = SilenceWatch(context)
         self.isolation = IsolationWatch(context)
         self.queue = GapQueue()
         self._problems: dict[tuple[ResourceId, str], _Problem] = {}
@@ -78,6 +80,7 @@ class ServingReports:
     def end_incarnation(self) -> None:
         """End all gaps, because the outage of the node takes over. Those that persist begin again afterwards."""
         self.pauses.clear()
+        self.silences.clear()
         for gap in [*self.queue.open.values()]:
             self.queue.end(gap, self._now())
 
@@ -107,13 +110,17 @@ class ServingReports:
     def step(self, config: Config, groups: OwnedGroups, suspended: SuspendedGroups) -> None:
         """Begin and end gaps, and propose those that the log lacks."""
         context, queue = self._context, self.queue
-        pauses = self.pauses.take(context.now_ms)
+        pauses, silences = self.pauses.take(context.now_ms), self.silences.take()
         if config.level < SERVING_LEVEL:
             return
         for began, ended_ms in pauses:
             ended = Moment.between(ended_ms, ended_ms)
             for gap in self._gaps_of_node(config, groups, OwnerPaused(node=context.name), began):
                 # A stop of the service process alone looks the same, and the resources then keep serving.
+                queue.add(replace(gap, ended=ended, certain=False))
+        for began, ended in silences:
+            for gap in self._gaps_of_node(config, groups, OwnerHeardNobody(node=context.name), began):
+                # One peer may have been cut off while the others were down.
                 queue.add(replace(gap, ended=ended, certain=False))
         self.isolation.step()
         if self._problems or queue.open or self.isolation.since:
@@ -170,12 +177,12 @@ class ServingReports:
                 yield group.id
 
     def _gaps_of_node(
-        self, config: Config, groups: OwnedGroups, cause: OwnerPaused | OwnerCutOff, began: Moment
+        self, config: Config, groups: OwnedGroups, cause: OwnerPaused | OwnerHeardNobody | OwnerCutOff, began: Moment
     ) -> Iterator[Gap]:
         for group in config.groups_owned_by(self._context.node):
             resources = list(config.resources_of(group.id))
-            # A resource may have failed between the end of a pause and its report.
-            has_failed = isinstance(cause, OwnerPaused) and any(resource.failures for resource in resources)
+            # A resource may have failed between the end of such a time and its report.
+            has_failed = not isinstance(cause, OwnerCutOff) and any(resource.failures for resource in resources)
             if has_failed or any(_is_online(groups, resource) for resource in resources):
                 yield Gap(group=group.id, key=self._gap_key(cause.code), cause=cause, began=began)
 

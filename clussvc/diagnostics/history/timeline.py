@@ -10,7 +10,7 @@ from clussvc.diagnostics.history.outages import NOTABLE_MS, end_of, is_planned
 from clussvc.model.config import Config
 from clussvc.model.facts import outages as causes
 from clussvc.model.facts.history import OutOfServiceNow
-from clussvc.model.facts.serving import OwnerCutOff, OwnerPaused, ResourceNotServing
+from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
 from clussvc.model.outages.availability import Downtime, TimelineRow
 from clussvc.model.outages.outage import Outage
 from clussvc.model.outages.table import OutageRow
@@ -46,6 +46,7 @@ def _downtime(row: OutageRow, now_ms: int) -> Downtime:
         object=subject,
         earliest_ms=outage.earliest_ms,
         latest_ms=latest_ms,
+        earliest_end_ms=outage.earliest_end_ms,
         node=outage.node,
     )
 
@@ -65,6 +66,6 @@ def _problem(outage: Outage) -> tuple[str, str]:
         return "interface-failed", cause.network
     if isinstance(cause, causes.FarmRefused):
         return "nlb-serves-nobody", cause.farm
-    if isinstance(cause, ResourceNotServing | OwnerCutOff | OwnerPaused):
+    if isinstance(cause, ResourceNotServing | OwnerCutOff | OwnerHeardNobody | OwnerPaused):
         return "not-serving", outage.name
     return "group-moving" if isinstance(cause, causes.StoppedToMove) else "group-stopped", outage.name

@@ -55,6 +55,15 @@ class OwnerPaused(Fact, code="owner-paused"):
         return f"{self.node} was paused or overloaded"
 
 
+class OwnerHeardNobody(Fact, code="owner-heard-nobody"):
+    """The group's node received no heartbeat from any other node for a while, and kept its lease."""
+
+    node: str
+
+    def wording(self) -> str:
+        return f"{self.node} was cut off from all other nodes"
+
+
 class OwnerCutOff(Fact, code="owner-cut-off"):
     """The group's node is the only voter, and reaches neither another node nor the witness."""
 

@@ -64,6 +64,7 @@ class Downtime:
     earliest_ms: int = 0
     latest_ms: int = 0
     """The bounds of its start."""
+    earliest_end_ms: int | None = None
     node: str = ""
     """The node that failed to serve."""
     facts: Mapping[str, Any] = field(default_factory=dict, compare=False)

@@ -24,6 +24,7 @@ class RecordedOutage:
 
     earliest_s: float
     latest_s: float
+    earliest_end_s: float
     ended_s: float
     code: str
     """The code of the cause."""
@@ -55,6 +56,7 @@ def recorded_outages(node: Node, group: str, since_s: float) -> tuple[float, lis
         RecordedOutage(
             earliest_s=gap["earliest_ms"] / 1000 - lead_s,
             latest_s=gap["latest_ms"] / 1000 - lead_s,
+            earliest_end_s=(gap["earliest_end_ms"] or float("inf")) / 1000 - lead_s,
             ended_s=(gap["ended_ms"] or float("inf")) / 1000 - lead_s,
             code=gap["facts"].get("cause", {}).get("code", ""),
             cause=gap["cause"],

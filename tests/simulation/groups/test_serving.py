@@ -4,7 +4,7 @@ import pytest
 
 from clussvc.core.events import WitnessChecked, WitnessPinged
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
-from clussvc.model.facts.serving import OwnerCutOff, OwnerPaused, ResourceNotServing
+from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
 from clussvc.model.monitor_messages import ServingChanged
 from clussvc.model.settings import VM
 from clussvc.state.updates import ReportServing
@@ -87,6 +87,42 @@ def test_a_pause_within_the_lease_lies_within_its_bounds(world):
     assert group == gap.group
     assert OwnerPaused.occurs_in(gap.cause)
     assert shortest_ms <= 900 <= longest_ms <= shortest_ms + VM.heartbeat_interval_ms
+
+
+@pytest.mark.parametrize("paused", [(), ("n2",)])
+def test_a_cut_within_the_lease_lies_within_its_bounds(world, paused):
+    group = running_group(world)
+
+    world.partition({"n1"}, {"n2", "n3"})
+    for name in paused:
+        world.suspend(name)
+    world.run_for(1_000)
+    for name in paused:
+        world.resume(name)
+    world.heal()
+    world.run_for(2_000)
+
+    (gap,) = (gap for gap in gaps(world) if gap.group == group)
+    shortest_ms, longest_ms = lengths_ms(gap)
+    assert OwnerHeardNobody.occurs_in(gap.cause)
+    assert shortest_ms <= 1_000 <= longest_ms <= shortest_ms + 2 * VM.heartbeat_interval_ms
+
+
+def test_a_cut_or_a_pause_of_other_nodes_is_no_downtime(world):
+    group = running_group(world)
+
+    world.partition({"n2"}, {"n1", "n3"})
+    world.run_for(1_000)
+    world.heal()
+    world.run_for(2_000)
+    for name in ("n2", "n3"):
+        world.suspend(name)
+    world.run_for(1_000)
+    for name in ("n2", "n3"):
+        world.resume(name)
+    world.run_for(2_000)
+
+    assert [] == [gap for gap in gaps(world) if gap.group == group]
 
 
 def test_a_delay_of_the_core_alone_is_no_downtime(world):

@@ -39,7 +39,7 @@ class Attempts:
         self._resource = resource
         self._resumes = 0
         self._latest = threading.local()
-        """The start of the last attempt in each check's thread."""
+        """For each check's thread, the start of the last attempt, and that of the last reported one if it timed out."""
         self._socket = CheckSocket(resource.run_folder.parent, resource.id)
         self._changed = threading.Condition()
         self._schedules: list[_Schedule] = []
@@ -153,9 +153,13 @@ class Attempts:
         """Count the time from a failed attempt to the next successful one as downtime."""
         problem = failure and CheckFails(check=name, failure=fitted(failure, FAILURE_LENGTH_MAX, masking.head))
         # An attempt that timed out was not served from its start on.
+        now_s, timed_out_s = time.monotonic(), getattr(self._latest, "timed_out_s", None)
         is_timeout = CheckTimedOut.occurs_in(failure)
-        at_least_ms = round(1000 * (time.monotonic() - self._latest.began_s)) if is_timeout else 0
-        self._resource.report_serving(name, problem, at_least_ms=at_least_ms)
+        self._latest.timed_out_s = self._latest.began_s if is_timeout else None
+        at_least_ms = round(1000 * (now_s - self._latest.began_s)) if is_timeout else 0
+        # Other clients may have been served while it waited, for example after its first packet was lost.
+        at_most_ms = round(1000 * (now_s - timed_out_s)) if timed_out_s and not failure else None
+        self._resource.report_serving(name, problem, at_least_ms=at_least_ms, at_most_ms=at_most_ms)
 
     def _may_check(self) -> bool:
         return self._resource.may_serve and not self._resource.suspended

@@ -164,7 +164,8 @@ def _narrowed(
         # A disk that fails keeps an old sign of life, which therefore proves only that the node had served until then.
         return replace(outage, earliest_ms=min(max(outage.earliest_ms, from_ms), outage.began_ms))
     latest_ms = min(outage.latest_ms, max(until_ms, served_from_ms))
-    is_known = outage.began_ms < until_ms and (_is_measured(observed) or outage.began_ms >= from_ms)
+    is_dated = _is_measured(observed) or (Silence.occurs_in(observed) and outage.began_ms >= from_ms)
+    is_known = is_dated and outage.began_ms < until_ms
     began_ms = outage.began_ms if is_known else min(max(report.began_ms, served_from_ms), latest_ms)
     earliest_ms = min(max(outage.earliest_ms, from_ms) if outage.earliest_ms <= report.began_ms else from_ms, began_ms)
     planned = report.planned and not observed

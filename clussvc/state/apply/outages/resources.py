@@ -24,6 +24,8 @@ from clussvc.state.updates import ResourceFailure
 _NOTICED_AT_ONCE: Final = (ProcessEnded, ServerExited, MonitorFailed, ForcedFailure)
 _STILL_RUNNING: Final = (MonitorFailed, ForcedFailure)
 """After these failures a resource may serve until it is terminated."""
+_CLEANUP_MS: Final = 200
+"""The exit of a monitor or of a server is reported only after the processes that it has left have ended."""
 
 
 @dataclass(slots=True)
@@ -122,6 +124,8 @@ class ResourceOutages:
         earliest_ms = failed_ms
         if is_up(self._earlier(resource)) and not any(kind.occurs_in(detail) for kind in _NOTICED_AT_ONCE):
             earliest_ms -= resource.is_alive_poll_interval_ms or type_of(config, resource).is_alive_interval_ms
+        elif MonitorFailed.occurs_in(detail) or ServerExited.occurs_in(detail):
+            earliest_ms -= _CLEANUP_MS
         name = config.node_name(node)
         cause = ResourceLost(resource=resource.name, node=name, detail=detail)
         outage = self._editor.outage(cause, name, (earliest_ms, failed_ms, failed_ms))
