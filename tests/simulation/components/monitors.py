@@ -167,6 +167,7 @@ class SimMonitor:
         if not self.dead and not self.frozen:
             # Being replaced does not kill the old process, so its deadman stays armed.
             successor._arm(self.lease_until_ms)
+        successor._broken = self._broken | self._undoing | self.busy.keys()
         self.dead = True
         self.busy.clear()
         return successor
@@ -250,6 +251,7 @@ class SimMonitor:
     def kill(self, *, leaving: bool) -> None:
         """Kill the process. With ``leaving``, its resources keep running."""
         self.dead = True
+        self._broken |= self.busy.keys()
         self.busy.clear()
         if not leaving:
             self.running.clear()
@@ -339,6 +341,7 @@ class SimMonitor:
         self._broken |= self.busy.keys()
         self.busy.clear()
         if not piecemeal:
+            self._broken |= self._undoing
             self._undoing.clear()
         self._terminations.append((then, keep))
         if len(self._terminations) == 1:
