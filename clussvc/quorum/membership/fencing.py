@@ -35,7 +35,7 @@ from dataclasses import dataclass, field, replace
 from clussvc.model.config import Config
 from clussvc.model.facts.fact import Text
 from clussvc.model.facts.nodes.combining import all_of, bounded
-from clussvc.model.facts.nodes.down import NotAdmitted
+from clussvc.model.facts.nodes.down import NotAdmitted, Silence
 from clussvc.model.facts.nodes.fencing import (
     CleanupStuck,
     DeviceDisabled,
@@ -170,6 +170,8 @@ class _Attempt:
     """Ticket of the order in progress."""
     device: str = ""
     """Name of the level in progress, or of the level that succeeded."""
+    reason_ms: int = 0
+    """When ``reason`` was last found to apply."""
     ordered_ms: int = 0
     off_ms: int | None = None
     """When the device reported that the node is off."""
@@ -182,6 +184,12 @@ class _Attempt:
     def awaits_result(self) -> bool:
         """Whether a device is at work, or its success has yet to be recorded."""
         return self.ticket is not None or self.off_ms is not None
+
+    def reason_at(self, now_ms: int) -> Text:
+        """Return the reason with the silence up to this time, by which the node's outage is dated."""
+        if not isinstance(self.reason, Silence):
+            return self.reason
+        return self.reason.with_fields(silent_ms=self.reason.silent_ms + now_ms - self.reason_ms)
 
 
 class FenceCoordinator:
@@ -253,8 +261,8 @@ class FenceCoordinator:
             if attempt is not None:
                 self._verify(table, member, attempt)
                 if attempt.awaits_result:
-                    # The history dates the outage by the silence in the reason, which grows while the device works.
-                    attempt.reason = reason or attempt.reason
+                    if reason:
+                        attempt.reason, attempt.reason_ms = reason, now_ms
                     continue
             if not member.up and runs_nothing(config, table, member, now_ms):
                 self._cancel(member)
@@ -263,7 +271,7 @@ class FenceCoordinator:
                 self._attempts.pop(member.id, None)
                 continue
             attempt = self._attempts.setdefault(member.id, _Attempt(incarnation=member.incarnation))
-            attempt.reason = reason
+            attempt.reason, attempt.reason_ms = reason, now_ms
             order = self._next_order(config, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
@@ -306,7 +314,7 @@ class FenceCoordinator:
             if member is None:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
-                because = PoweredOff(device=attempt.device, because=attempt.reason)
+                because = PoweredOff(device=attempt.device, because=attempt.reason_at(now_ms))
                 fenced = replace(member, incarnation=attempt.incarnation)
                 found.append(fenced_update(fenced, because, attempt.off_ms - attempt.ordered_ms))
             elif attempt.reported_failure not in ("", member.fence_failure) and _may_run(member):

@@ -129,6 +129,18 @@ def test_a_silent_node_is_fenced_after_its_lease_and_the_fencing_delay(delay_s: 
     assert HeartbeatTimeout.occurs_in(order.reason)
 
 
+def test_the_silence_in_a_late_result_lasts_until_its_proposal() -> None:
+    harness = running_cluster(device("ipmi"))
+    harness.run(2 * LEASE_MS)
+    harness.end(off=True)
+    harness.run(2 * LEASE_MS)
+    (prompt,) = harness.updates()
+    harness.now_ms += 3_000
+    (late,) = harness.updates()
+
+    assert HeartbeatTimeout.within(prompt.because).silent_ms + 3_000 == HeartbeatTimeout.within(late.because).silent_ms
+
+
 def test_a_node_without_a_device_is_not_fenced() -> None:
     harness = running_cluster(device("ipmi", node=N2))
     assert harness.run(5_000) == []
