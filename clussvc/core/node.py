@@ -731,7 +731,8 @@ class NodeCore:
         else:
             message = NodeReleasing(node=context.name, because=reason, may_suspend=suspend, keeps_some=keeps_some)
             context.log("node.releasing", message, 1177, Severity.WARNING)
-        self._outages.begin(reason, self._timing.stalled_from_ms, planned=planned)
+        lease_until_ms = self._resources.lease_until_ms
+        self._outages.begin(reason, self._timing.stalled_from_ms, planned=planned, lease_until_ms=lease_until_ms)
         context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
         self._resources.end_incarnation(reason, suspend=suspend, stalled_from_ms=self._timing.stalled_from_ms)
         self._conclude(context.proposals.released(reason))

@@ -34,7 +34,14 @@ class OutageTracker:
         self._ended: tuple[OpenOutage, ReportNodeOutage] | None = None
         self._request: RequestId | None = None
 
-    def begin(self, reason: str, stalled_from_ms: int | None = None, *, planned: bool = False) -> None:
+    def begin(
+        self,
+        reason: str,
+        stalled_from_ms: int | None = None,
+        *,
+        planned: bool = False,
+        lease_until_ms: int | None = None,
+    ) -> None:
         """Note that the node has stopped serving. After a stall it cannot have served since the stall began, or, if
         only its service was stalled, since its lease expired.
         """
@@ -42,9 +49,11 @@ class OutageTracker:
         if self.current is not None or config is None or not context.admission.incarnation:
             return
         began_ms = context.now_ms if stalled_from_ms is None else stalled_from_ms
+        # The lease may have been granted under a slower timing.
+        lease_ms = max(context.timing.lease_ms, (lease_until_ms or began_ms) - began_ms)
         self.current = OpenOutage(
             began_ms=began_ms,
-            uncertainty_ms=min(context.now_ms - began_ms, context.timing.lease_ms),
+            uncertainty_ms=min(context.now_ms - began_ms, lease_ms),
             because=reason if stalled_from_ms is None else Stalled(effect=reason),
             planned=planned or context.admission.stop_wanted,
         )

@@ -101,7 +101,7 @@ class LocalResources:
         self._ended_suspensions: SuspensionQueue[EndedSuspension] = SuspensionQueue()
         self._releases = OverlapTracker(context.node)
         self._overlaps: SuspensionQueue[Overlap] = SuspensionQueue()
-        self._lease_until_ms: int | None = None
+        self.lease_until_ms: int | None = None
         """The latest known expiry of this incarnation's lease."""
         self.groups = OwnedGroups(context.node, self._failures, self.monitors.isolated, self.suspended)
         self._properties = PropertyChanges()
@@ -151,7 +151,7 @@ class LocalResources:
         self.groups = self.groups.successor()
         self.suspended.recheck()
         self.serving.begin_incarnation()
-        self._lease_until_ms = None
+        self.lease_until_ms = None
         self._overlaps.extend(self._releases.take(config))
         self.apply_config(config)
 
@@ -180,7 +180,7 @@ class LocalResources:
     def end_incarnation(self, reason: str, *, suspend: bool, stalled_from_ms: int | None) -> None:
         """Drop all groups and have the monitors terminate everything, or with ``suspend``, suspend what they can."""
         context, groups = self._context, self.groups
-        lease_ended_ms = context.now_ms if self._lease_until_ms is None else self._lease_until_ms
+        lease_ended_ms = context.now_ms if self.lease_until_ms is None else self.lease_until_ms
         self._expect_release(lease_ended_ms + context.timing.release_budget_ms, ReleasedLate())
         for name in self.monitors.harmless:
             self._releases.released(name, min(lease_ended_ms, context.now_ms))
@@ -270,7 +270,7 @@ class LocalResources:
     def extend_leases(self, until_ms: int) -> None:
         """Pass the expiry of the quorum lease on to the monitors' deadman timers."""
         context = self._context
-        self._lease_until_ms = until_ms
+        self.lease_until_ms = until_ms
         stopping = context.phase is NodePhase.STOPPING
         context.actions += self.monitors.extend_leases(until_ms, context.timing, context.now_ms, stopping=stopping)
 
@@ -403,7 +403,8 @@ class LocalResources:
             return
         self.suspended.monitor_died(name, death.reason)
         if self._runs_groups(name):
-            self.groups.monitor_died(name, death.reason, context.now_ms)
+            since_ms = self.serving.pauses.unobserved_since_ms(context.now_ms)
+            self.groups.monitor_died(name, death.reason, context.now_ms, since_ms)
             self.report_due = True
         message = f"{death.reason[0].upper()}{death.reason[1:]}; starting a new one."
         context.log("monitor.died", message, 1146, Severity.ERROR)

@@ -29,7 +29,7 @@ NEW_UPDATES: Final[Mapping[str, int]] = {"ReportServing": 17, "ExpectValue": 17,
 """The format version that introduced each later update, by tag."""
 
 NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
-    "ReportStates": {"ages_ms": 17},
+    "ReportStates": {"ages_ms": 17, "runs": 17},
     "ClearFailures": {"overlaps": 17},
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.

@@ -18,12 +18,21 @@ class PauseWatch:
     def __init__(self) -> None:
         self._pauses: list[tuple[Moment, int]] = []
         """The start and the end of each pause that has not been taken yet."""
+        self._delay_ms = 0, 0
+        """When the core last ran before its latest delay, and when it woke up."""
 
     def woke_up(self, *, ran_ms: int, due_ms: int, now_ms: int) -> None:
         """Record that the core, which last ran at ``ran_ms``, has missed the time ``due_ms``."""
         latest_ms = max(ran_ms, due_ms)
+        if now_ms - latest_ms >= MARGIN_MS:
+            self._delay_ms = ran_ms, now_ms
         if now_ms - latest_ms >= PAUSE_MS_MIN:
             self._pauses.append((Moment.between(ran_ms, latest_ms), now_ms))
+
+    def unobserved_since_ms(self, now_ms: int) -> int:
+        """Return the earliest time of an undated event that the core handles now. It may have waited during a delay."""
+        ran_ms, woke_ms = self._delay_ms
+        return ran_ms if now_ms - woke_ms < MARGIN_MS else now_ms
 
     def heartbeat_received(self, received_ms: int) -> None:
         """Record that the process ran at this time, so that a pause can only have begun later."""

@@ -83,6 +83,11 @@ class FailureQueue:
         return self.request is not None and bool(self._waiting)
 
     @property
+    def waiting_since_ms(self) -> int | None:
+        """When the oldest failure happened that is not in the current batch."""
+        return min((waiting.at_ms for waiting in self._waiting.values()), default=None)
+
+    @property
     def empty(self) -> bool:
         """Whether all failures have been recorded."""
         return not self._waiting and not self._in_flight

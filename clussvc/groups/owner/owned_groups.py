@@ -273,6 +273,7 @@ class OwnedGroups:
         """Forget a group that this node no longer owns. Deleted resources that are still stopping are terminated."""
         sequencer = self._table.sequencers.pop(group)
         self._last_definitions.pop(group, None)
+        self._reports.runs.drop(group)
         self._schedule.set_timer(group, None)
         self._routes.add_orphans(sequencer)
 
@@ -321,6 +322,8 @@ class OwnedGroups:
             if resource is not None and was_starting and local.state is ResourceState.ONLINE:
                 local.start_record = record_start(self._table.config, resource, local, self.local)
                 local.start_began_ms = None
+                if sequencer.group not in self.detached:
+                    self._reports.note_run(sequencer, local.started_ms or now_ms, has_started=True)
             self._reports.note_failures(sequencer, (report.resource, *(resource.depends_on if resource else ())))
             self._schedule.mark_dirty(sequencer.group)
 
@@ -351,15 +354,16 @@ class OwnedGroups:
         self._reports.note_failures(sequencer, (refused.resource,))
         self._schedule.mark_dirty(sequencer.group)
 
-    def monitor_died(self, monitor: str, reason: str, now_ms: int) -> None:
+    def monitor_died(self, monitor: str, reason: str, now_ms: int, since_ms: int) -> None:
         """Mark all resources of a dead monitor as failed. They may keep running until the next monitor
-        terminates them.
+        terminates them. ``since_ms`` is the earliest time of the death, which only dates the outage.
         """
         for sequencer in self._table.sequencers.values():
             for resource_id, local in sequencer.locals.items():
                 resource = self._table.resource(resource_id)
                 if local.monitor == monitor and resource is not None:
                     sequencer.monitor_died(resource, reason, now_ms)
+                    local.date_failure(now_ms, max(since_ms, local.started_ms or 0))
                     self._schedule.mark_dirty(sequencer.group)
             self._reports.note_failures(sequencer, sequencer.locals)
 
@@ -433,6 +437,8 @@ class OwnedGroups:
                     begin_start(config, config.resources[command.resource], self.local, now_ms)
                 elif isinstance(command, (TakeOffline, TerminateResource)) and command.resource in sequencer.locals:
                     sequencer.locals[command.resource].note_stop(now_ms)
+            if group_id not in self.detached:
+                self._reports.note_run(sequencer, now_ms)
             # An unchanged specification is not sent again.
             for resource in members:
                 if follows_group(config, resource) and ready(resource.id):

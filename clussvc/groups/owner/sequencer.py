@@ -112,6 +112,11 @@ class Sequencer:
         """The group's resources if alternatives among them may be idle or spare, and otherwise nothing."""
         self._not_allowed: set[ResourceId] = set()
 
+    @property
+    def has_alternatives(self) -> bool:
+        """Whether some resources may be idle or spare."""
+        return bool(self._choosing)
+
     def rebind(
         self,
         streaks: Mapping[ResourceId, RestartBackoff],
@@ -166,6 +171,7 @@ class Sequencer:
         """Record the failure of a resource that has yet to be terminated."""
         local, spare, is_check = self.locals[resource.id], self._is_spare(resource), self._is_check(resource)
         local.fail(detail, resource, now_ms, terminated=False, alone=alone, spare=spare, is_check=is_check)
+        local.note_stop(now_ms)
 
     def _is_check(self, resource: Resource) -> bool:
         return check_policy.applies_to(resource, self._capabilities(resource))

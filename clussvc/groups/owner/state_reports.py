@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_table import GroupTable
+from clussvc.groups.owner.runs import GroupRuns
 from clussvc.groups.owner.sequencer import Sequencer
 from clussvc.groups.owner.start_records import unreported_start
 from clussvc.groups.resources.restart_policy import RestartBackoff, count_recent
@@ -18,6 +19,7 @@ from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
+from clussvc.state.resources.alternatives import without_spares
 from clussvc.state.updates import (
     ReportStates,
     ResourceFailure,
@@ -44,6 +46,9 @@ class StateReports:
         """The consecutive failures of each resource on this node, across epochs. The sequencers read them."""
         self._recorded: dict[ResourceId, str] = {}
         """The details of the latest recorded reports. Level 4 stores them in other words."""
+        self.runs = GroupRuns()
+        self._complete: tuple[ReportStates, int] | None = None
+        """The latest report with its time, if the log will have all runs of its groups once it has accepted it."""
 
     def inherit(self, former: StateReports, kept: Container[ResourceId]) -> None:
         """Take over the failures of the resources that keep running from the previous incarnation."""
@@ -64,6 +69,9 @@ class StateReports:
 
     def recorded(self, report: ReportStates) -> None:
         """Note that the log has accepted the report."""
+        if self._complete is not None and self._complete[0] is report:
+            groups = [*self._groups_of(report), *(run.group for run in report.runs)]
+            self.runs.settle(groups, self._complete[1])
         for line in report.lines:
             self._recorded.pop(line.resource, None)
             # A report with failures may repeat a request, whose first version is then the one that was recorded.
@@ -73,6 +81,22 @@ class StateReports:
     def note_step(self, group: GroupId) -> None:
         """Record that the states of the group's resources may have changed."""
         self._unreported.add(group)
+
+    def note_run(self, sequencer: Sequencer, at_ms: int, *, has_started: bool = False) -> None:
+        """Record whether all wanted resources of the group are online. Level 4 has no report for that."""
+        config, locals_ = self._table.config, sequencer.locals
+        if config is None or config.level < FACTS_LEVEL:
+            return
+        members = self._table.members(sequencer.group)
+        if sequencer.has_alternatives:
+            idle = {key for key, local in locals_.items() if local.idle}
+            members = [resource for resource in without_spares(members) if resource.id not in idle]
+        wanted = {
+            resource.id: locals_[resource.id]
+            for resource in members
+            if resource.persistent_state and resource.id in locals_
+        }
+        self.runs.follow(sequencer.group, wanted, at_ms, has_started=has_started)
 
     def note_failures(self, sequencer: Sequencer, resources: Iterable[ResourceId]) -> None:
         """Move new failures to the failure queue, which keeps them until they are in the event history."""
@@ -103,17 +127,33 @@ class StateReports:
         if not self._failures.is_behind:
             changed = (self._unreported | dirty) - detached
             lines = self._changed_states(config, changed, LINES_PER_REPORT_MAX - len(failures))
-        if not lines and not failures:
-            return None
         lines += self._restarts(config, failures)
         starts = {}
         for line in lines:
             if record := unreported_start(config.resources[line.resource], self._table.local(line.resource)):
                 starts[line.resource] = record
+        if not lines and not failures and not self.runs.has_hidden(now_ms):
+            self.runs.settle_all(now_ms)
+            return None
         report = ReportStates(
             node=self._table.node, incarnation=incarnation, lines=tuple(lines), failures=failures, starts=starts
         )
-        return replace(report, ages_ms=self._ages_ms(config, lines, now_ms)) if config.level >= FACTS_LEVEL else report
+        return self._with_times(config, report, now_ms) if config.level >= FACTS_LEVEL else report
+
+    def _with_times(self, config: Config, report: ReportStates, now_ms: int) -> ReportStates:
+        """Add what dates outages. Runs must not overtake the failures that ended them."""
+        until_ms = self._failures.waiting_since_ms
+        runs = self.runs.unreported(now_ms, changed=self._groups_of(report), until_ms=until_ms)
+        report = replace(report, ages_ms=self._ages_ms(config, report.lines, now_ms), runs=runs)
+        # The log may have accepted an earlier version of a request that is repeated.
+        is_complete = until_ms is None and self._failures.request is None
+        self._complete = (report, now_ms) if is_complete else None
+        return report
+
+    def _groups_of(self, report: ReportStates) -> set[GroupId]:
+        keys = [*(line.resource for line in report.lines), *(failure.resource for failure in report.failures)]
+        resources = map(self._table.resource, keys)
+        return {resource.group for resource in resources if resource is not None}
 
     def _ages_ms(self, config: Config, lines: Iterable[ResourceStatus], now_ms: int) -> dict[ResourceId, int]:
         """Return how long ago the resources came online or ceased to be.

@@ -262,7 +262,7 @@ class LocalResource:
                         is_check=is_check,
                         spare=spare,
                     )
-                    self._date_failure(now_ms, changed_ms)
+                    self.date_failure(now_ms, changed_ms)
                 elif report.terminated:
                     # It failed while stopping; all that matters is that it is gone.
                     self._stopped()
@@ -271,8 +271,10 @@ class LocalResource:
             case _:
                 pass
 
-    def _date_failure(self, noticed_ms: int, failed_ms: int) -> None:
-        self.note_stop(failed_ms)
+    def date_failure(self, noticed_ms: int, failed_ms: int) -> None:
+        """Give the failure that was just recorded the time at which it happened."""
+        if self.stopped_ms in (None, noticed_ms):
+            self.stopped_ms = failed_ms
         if self.untold and self.untold[-1].at_ms == noticed_ms:
             self.untold[-1] = replace(self.untold[-1], at_ms=failed_ms)
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.facts.fact import Text
-from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.outages.outage import Outage
 from clussvc.model.settings import Timing
 
@@ -16,6 +16,7 @@ RECENT_MAX: Final = 3
 DOUBTS_MAX: Final = 4
 IMPAIRMENTS_MAX: Final = 16
 DELETIONS_MAX: Final = 20
+RETIREMENTS_MAX: Final = 50
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +25,8 @@ class Track:
 
     periods: tuple[tuple[int, int | None], ...] = ()
     """Its latest periods in service, oldest first."""
+    abandoned: tuple[tuple[int, int], ...] = ()
+    """For a group: its latest first starts whose result the log lacks, because of a request or a lost owner."""
     outages: tuple[Outage, ...] = ()
     """Its latest outages, oldest first. Only the last can be open."""
     impairments: tuple[str, ...] = ()
@@ -56,6 +59,15 @@ class DeletedGroup:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class RetiredResource:
+    """A resource that a group needed until it was taken offline, deleted or given to another group."""
+
+    group: GroupId
+    name: str
+    retired_ms: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Ledger:
     """The tracks of the groups and nodes. One that is missing is derived from the configuration."""
 
@@ -68,6 +80,8 @@ class Ledger:
     """The slowest of the recent timings, and when the timing last changed. A node may have been lost under it."""
     deleted: Mapping[GroupId, DeletedGroup] = field(default_factory=dict)
     """The latest groups that were deleted. They keep their tracks, for an undo and for a loss that is noticed later."""
+    retired: Mapping[ResourceId, RetiredResource] = field(default_factory=dict)
+    """The latest resources that were retired, for failures that are reported later."""
 
     @property
     def open(self) -> tuple[Outage, ...]:

@@ -143,7 +143,7 @@ from clussvc.state.updates.resources import (
     SetResourceProperties,
 )
 from clussvc.state.updates.serving import ReportServing, ServingGap
-from clussvc.state.updates.states import ReportStates, ResourceFailure, ResourceStatus
+from clussvc.state.updates.states import GroupRun, ReportStates, ResourceFailure, ResourceStatus
 from clussvc.state.updates.suspension import (
     EndedSuspension,
     Overlap,

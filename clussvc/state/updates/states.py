@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.model.facts.fact import Text
-from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.resources.starts import StartRecord
 from clussvc.model.states import ResourceState
 from clussvc.model.tags import tagged
@@ -35,6 +35,19 @@ class ResourceFailure:
     """How long before the proposal the first of them happened, which is when the outage began."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupRun:
+    """A period in which all wanted resources of a group were online. Ages count back from the proposal."""
+
+    group: GroupId
+    began_ago_ms: int | None
+    """None if the log has its start."""
+    ended_ago_ms: int | None = None
+    """None while it lasts."""
+    resource: ResourceId | None = None
+    """The resource that stopped or failed first; None if the group was no longer wanted."""
+
+
 @tagged("ReportStates")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportStates:
@@ -50,3 +63,5 @@ class ReportStates:
     starts: Mapping[ResourceId, StartRecord] = field(default_factory=dict)
     ages_ms: Mapping[ResourceId, int] = field(default_factory=dict)
     """How long before the proposal the resources of ``lines`` came online or ceased to be. It only dates outages."""
+    runs: tuple[GroupRun, ...] = ()
+    """The runs that the reported states do not show, oldest first for each group. They only date outages too."""

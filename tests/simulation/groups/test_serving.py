@@ -7,7 +7,8 @@ from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
 from clussvc.model.monitor_messages import ServingChanged
 from clussvc.model.settings import VM
-from clussvc.state.updates import ReportServing
+from clussvc.state.updates import ReportServing, SetClusterProperties
+from tests.simulation.components.scheduler import WALL_START_MS
 from tests.simulation.world import World
 
 
@@ -160,3 +161,29 @@ def test_a_sole_voter_that_loses_the_witness_keeps_its_group_and_reports_it_as_d
         assert 6_000 == pytest.approx(lengths_ms(ended)[0], abs=300)
         assert world.online_on(group) is not None
         assert incarnation == world.config.nodes[machine.id].incarnation
+
+
+def test_a_monitor_that_dies_while_the_service_is_frozen_is_dated_by_the_freeze(world):
+    group = running_group(world)
+    world.freeze("n1")
+    world.run_for(10)
+    world.kill_monitor("n1", DEFAULT_MONITOR, leaving=False)
+    killed_ms = WALL_START_MS + world.now_ms
+    world.run_for(VM.heartbeat_interval_ms + 200)
+    world.thaw("n1")
+    world.run_for(1_000)
+
+    (outage,) = world.config.outages.groups[group].outages
+    assert outage.began_ms <= killed_ms <= outage.latest_ms
+
+
+def test_a_stalled_node_may_have_served_until_the_lease_of_its_former_timing_ended(world):
+    running_group(world)
+    assert world.do(SetClusterProperties(common={"TimingProfile": "fast"}, quicker=True)) is None
+    machine = world.node("n1")
+    world.run_until(lambda: machine.core.config.timing.lease_ms < VM.lease_ms)
+    lease_until_ms = machine.monitors[DEFAULT_MONITOR].lease_until_ms
+    world.stall(machine, 2 * VM.lease_ms)
+    world.run_until(lambda: machine.core.outage is not None)
+
+    assert machine.core.outage.began_ms + machine.core.outage.uncertainty_ms >= lease_until_ms

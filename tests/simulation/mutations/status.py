@@ -20,7 +20,7 @@ _loss = losses._loss
 _record_groups = recorder._record_groups
 
 
-def _begun_late(tracker, reason, stalled_from_ms=None, *, planned=False):
+def _begun_late(tracker, reason, stalled_from_ms=None, *, planned=False, lease_until_ms=None):
     _begin(tracker, reason, planned=planned)
 
 
@@ -33,8 +33,8 @@ def _ended_late(editor, key, earliest_end_ms, ended_ms):
     _restore(editor, key, earliest_end_ms + 500, ended_ms + 500)
 
 
-def _stop_with_wide_bounds(outages, lost):
-    outage = _stop(outages, lost)
+def _stop_with_wide_bounds(outages, *arguments):
+    outage = _stop(outages, *arguments)
     return replace(outage, earliest_ms=outage.earliest_ms - 2_000)
 
 

@@ -112,6 +112,7 @@ def test_no_update_is_missing_from_the_union() -> None:
     classes = (each for module in modules for each in vars(module).values() if isinstance(each, type))
     own = {cls for cls in classes if cls.__module__.startswith(updates.__name__)}
     assert own - set(get_args(Update)) == {
+        updates.GroupRun,
         updates.ServingGap,
         updates.Proposal,
         updates.ResourceFailure,

@@ -70,11 +70,11 @@ def _is_measured(cause: str) -> bool:
 
 def record_earlier_loss(editor: TrackEditor, loss: Outage, confirmed_ms: int) -> None:
     """Record that the owner may have been lost before the group was last taken offline. Its report will tell."""
+    from_ms = max(confirmed_ms, editor.track.confirmed_ms)
     for position, outage in enumerate(editor.outages):
-        if outage.ended_ms is not None and not outage.recovered:  # A start may have succeeded without a report.
-            from_ms = max(confirmed_ms, editor.track.confirmed_ms)
+        if outage.ended_ms is not None:  # A start may have succeeded without a report.
             editor.outages[position] = intervals.with_doubt(outage, from_ms, min(loss.latest_ms, outage.ended_ms))
-    for since_ms, offline_ms in editor.track.periods:
+    for since_ms, offline_ms in (*editor.track.periods, *editor.track.abandoned):
         earliest_ms = max(loss.earliest_ms, editor.track.confirmed_ms, since_ms)
         if offline_ms is None or earliest_ms >= offline_ms:
             continue

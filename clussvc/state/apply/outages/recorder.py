@@ -17,7 +17,7 @@ from clussvc.model.index import changed_keys
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.ledger import DELETIONS_MAX, DeletedGroup, Ledger, Track
 from clussvc.model.outages.outage import Outage, ServiceChange
-from clussvc.state.apply.outages import gaps, losses
+from clussvc.state.apply.outages import gaps, losses, retired
 from clussvc.state.apply.outages.recording import STOPPED, Recording, wanted_resources
 from clussvc.state.apply.outages.resources import Evidence, ResourceOutages
 from clussvc.state.apply.outages.tracks import TrackEditor
@@ -54,6 +54,7 @@ def record_outages(before: Config, after: Config, proposal: Proposal, updates: S
     recording = Recording(before, after, proposal, updates)
     lost_nodes = losses.record_nodes(recording)
     evidence = _evidence(recording)
+    retired.note_retirements(recording)
     _record_groups(recording, evidence, lost_nodes)
     for update in updates:
         _record_report(recording, update)
@@ -76,6 +77,9 @@ def _evidence(recording: Recording) -> dict[GroupId, Evidence]:
         for key, age_ms in report.ages_ms.items():
             if key in after.resources:
                 evidence[after.resources[key].group].ages_ms[key] = max(0, age_ms)
+        for run in report.runs:
+            if run.group in after.groups:
+                evidence[run.group].runs.append((report.node, run))
     return {key: evidence[key] for key in (*concerned, *evidence)}
 
 
@@ -166,8 +170,18 @@ def _record_report(recording: Recording, update: Update) -> None:
     elif isinstance(update, ReportNodeOutage):
         losses.record_return(recording, update)
     elif isinstance(update, (ReportStates, ReportStops)) and update.node in recording.after.nodes:
-        editor = recording.node(update.node)
-        editor.track = replace(editor.track, confirmed_ms=recording.at_ms)
+        _record_confirmation(recording, update)
+        for failure in update.failures if isinstance(update, ReportStates) else ():
+            retired.record_failure(recording, update.node, failure)
+
+
+def _record_confirmation(recording: Recording, report: ReportStates | ReportStops) -> None:
+    """Note up to when the log has a node's true states. Further failures may be waiting behind a late one."""
+    editor = recording.node(report.node)
+    failures = report.failures if isinstance(report, ReportStates) else ()
+    confirmed_ms = recording.at_ms - max([0, *(failure.ago_ms for failure in failures)])
+    known_ms = recording.confirmed_ms(report.node)
+    editor.track = replace(editor.track, confirmed_ms=max(known_ms, confirmed_ms))
 
 
 def _result(recording: Recording) -> Recorded:
@@ -176,7 +190,7 @@ def _result(recording: Recording) -> Recorded:
     outages = [outage for editor in editors for outage in editor.changed_outages()]
     if recording.cluster is not None and recording.cluster is not ledger.cluster:
         outages.append(recording.cluster)
-    if editors or outages:
+    if editors or outages or recording.retired is not ledger.retired:
         nodes = _tracks(ledger.nodes, recording.nodes)
         ledger = replace(
             ledger,
@@ -184,6 +198,7 @@ def _result(recording: Recording) -> Recorded:
             nodes={key: track for key, track in nodes.items() if key in recording.after.nodes},
             cluster=recording.cluster,
             deleted=recording.deleted,
+            retired=recording.retired,
         )
     return Recorded(ledger, tuple(outages), tuple(recording.service_changes))
 

@@ -46,6 +46,7 @@ class Recording:
         self.nodes: dict[NodeId, TrackEditor] = {}
         self.cluster = before.outages.cluster
         self.deleted = before.outages.deleted
+        self.retired = before.outages.retired
         self.service_changes: list[ServiceChange] = []
 
     def blank(self, kind: Literal["group", "node", "cluster"], subject: str, name: str, parent: str = "") -> Outage:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from clussvc.model.facts.outages import ResourceLost, StoppedToMove, StoppedToRestart
 from clussvc.model.facts.resources.causes import ForcedFailure, MonitorFailed, ProcessEnded, ServerExited
-from clussvc.model.facts.resources.details import StartFailed, StaysFailed
+from clussvc.model.facts.resources.details import RestartDue, StartFailed, StaysFailed
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.outage import Outage
@@ -19,13 +22,19 @@ from clussvc.state.apply.outages import intervals, losses
 from clussvc.state.apply.outages.recording import STOPPED, Recording, is_up, wanted_resources
 from clussvc.state.constraints.dependencies import instances_or_self, named
 from clussvc.state.resources.known_types import type_of
-from clussvc.state.updates import ResourceFailure
+from clussvc.state.updates import GroupRun, ResourceFailure
 
 _NOTICED_AT_ONCE: Final = (ProcessEnded, ServerExited, MonitorFailed, ForcedFailure)
 _STILL_RUNNING: Final = (MonitorFailed, ForcedFailure)
 """After these failures a resource may serve until it is terminated."""
 _CLEANUP_MS: Final = 200
 """The exit of a monitor or of a server is reported only after the processes that it has left have ended."""
+_REPORT_MS: Final = 40
+"""The usual delay of a report. Nothing is in doubt for so short a time."""
+_TERMINATION_MS: Final = 80
+"""The time that is allowed for a termination which is not reported."""
+_SAME_TIME_MS: Final = 5
+"""How much two reports of one event may differ in its time."""
 
 
 @dataclass(slots=True)
@@ -34,6 +43,7 @@ class Evidence:
 
     failures: list[tuple[NodeId, ResourceFailure]] = field(default_factory=list)
     ages_ms: dict[ResourceId, int] = field(default_factory=dict)
+    runs: list[tuple[NodeId, GroupRun]] = field(default_factory=list)
 
 
 class ResourceOutages:
@@ -53,13 +63,16 @@ class ResourceOutages:
             self._at_ms, max(recording.confirmed_ms(self._old.owner), self._editor.track.confirmed_ms)
         )
         """The log had the true states at this time."""
+        self._has_runs = recording.before.level >= FACTS_LEVEL
 
     def record(self, loss: Outage | None) -> None:
         """Record the changes. ``loss`` is that of the group's owner in this entry."""
         self._note_wanted()
-        for node, failure in sorted(self._evidence.failures, key=lambda reported: -reported[1].ago_ms):
-            self._record_failure(node, failure)
+        if self._evidence.failures or self._evidence.runs:
+            self._record_reported_events()
         if loss is None or loss.planned:
+            if not self._old.released:
+                self._record_interrupted_start()
             self._record_stops()
         else:
             self._record_loss(loss)
@@ -67,16 +80,32 @@ class ResourceOutages:
         if not self._wanted and self._editor.in_service:
             at_ms = self._editor.leave_service(self._at_ms)
             self._recording.note_change(self._group, "in-service", "offline", at_ms)
-        elif self._watched and all(map(is_up, self._watched)):
+        elif self._watched and all(map(is_up, self._watched)) and not self._awaits_states():
             self._record_recovery()
 
     def _earlier(self, resource: Resource) -> Resource:
         return self._recording.before.resources.get(resource.id, resource)
 
+    def _awaits_states(self) -> bool:
+        """Return whether the entry has a failure or a stop without the states that followed it."""
+        evidence = self._evidence
+        return self._has_runs and bool(evidence.failures or evidence.runs) and not evidence.ages_ms
+
     def _note_wanted(self) -> None:
-        track = self._editor.track
-        if bool(self._wanted) != bool(track.wanted_ms):
-            self._editor.track = replace(track, wanted_ms=self._at_ms if self._wanted else 0)
+        editor, wanted_ms = self._editor, self._editor.track.wanted_ms
+        if bool(self._wanted) == bool(wanted_ms):
+            return
+        editor.track = replace(editor.track, wanted_ms=self._at_ms if self._wanted else 0)
+        if not self._wanted and not editor.in_service:
+            editor.abandon_start(wanted_ms, self._at_ms)
+        elif self._wanted and not editor.in_service:
+            self._record_unfinished_stop()
+
+    def _record_unfinished_stop(self) -> None:
+        """Put a group in service that is wanted again while it may still serve. Its stop becomes a restart."""
+        stopping = [resource for resource in self._wanted if resource.state is ResourceState.OFFLINE_PENDING]
+        if stopping and all(map(_may_serve, self._wanted)):
+            self._begin(replace(self._stop(stopping[0], self._at_ms, self._at_ms), certain=False))
 
     def _note_requests(self) -> None:
         editor, group = self._editor, self._group
@@ -94,30 +123,122 @@ class ResourceOutages:
             self._recording.enter_service(self._group, outage.began_ms)
         self._editor.impair(STOPPED, outage)
 
-    def _doubt_until(self, until_ms: int) -> None:
-        """Allow for a start that has succeeded without a report, if the owner was starting the group."""
-        outage, old = self._editor.open, self._old
-        if outage is None or STOPPED not in self._editor.track.impairments or old.released or old.waiting or old.halted:
+    # --- what the owner has not confirmed ---------------------------------------------------------------------------
+
+    def _was_starting(self) -> bool:
+        """Return whether the owner may have completed a start since its last report."""
+        old = self._old
+        if old.released or old.waiting or old.halted:
+            return False
+        wanted = wanted_resources(self._recording.before, old.id)
+        return not all(map(is_up, wanted)) and not any(StaysFailed.occurs_in(resource.detail) for resource in wanted)
+
+    def _record_interrupted_start(self) -> None:
+        """Allow for a start that succeeded just before it was called off, unless the owner will report that run."""
+        editor = self._editor
+        from_ms = max(self._confirmed_ms, editor.track.wanted_ms)
+        if self._at_ms - from_ms <= _REPORT_MS or not self._is_start_interrupted():
             return
-        if not any(StaysFailed.occurs_in(self._earlier(resource).detail) for resource in self._wanted):
-            self._editor.outages[-1] = intervals.with_doubt(outage, self._confirmed_ms, until_ms)
+        if editor.in_service:
+            editor.doubt(from_ms, self._at_ms)
+        elif self._wanted:
+            self._begin(replace(self._stop(self._wanted[0], from_ms, self._at_ms), certain=False))
+
+    def _is_start_interrupted(self) -> bool:
+        has_left = self._group.released or self._group.epoch != self._old.epoch
+        if (self._has_runs and not has_left) or not self._was_starting():
+            return False
+        earlier = wanted_resources(self._recording.before, self._old.id)
+        is_waiting = any(RestartDue.occurs_in(resource.detail) for resource in earlier)
+        if has_left:
+            is_stopping = any(resource.state is ResourceState.OFFLINE_PENDING for resource in earlier)
+            knew_of_move = 0 < self._editor.track.requested_ms <= self._confirmed_ms
+            return not is_waiting and not (is_stopping and knew_of_move)
+        return any(self._is_called_off(resource, is_waiting=is_waiting) for resource in earlier)
+
+    def _is_called_off(self, earlier: Resource, *, is_waiting: bool) -> bool:
+        resource = self._recording.after.resources.get(earlier.id)
+        if earlier.state is ResourceState.ONLINE:
+            return False
+        if resource is None or not resource.persistent_state or resource.group != earlier.group:
+            return not is_waiting
+        if resource.state is ResourceState.OFFLINE and earlier.state is ResourceState.ONLINE_PENDING:
+            return not is_waiting
+        return resource.state is ResourceState.OFFLINE_PENDING and earlier.state is not resource.state
+
+    # --- failures and runs ------------------------------------------------------------------------------------------
+
+    def _record_reported_events(self) -> None:
+        """Record the failures, and the starts and ends of runs, in the order in which they happened."""
+        events: list[tuple[int, int, Callable[[], None]]] = []
+        for node, failure in self._evidence.failures:
+            events.append((self._time_ms(failure.ago_ms), 1, partial(self._record_failure, node, failure)))
+        for node, run in self._evidence.runs:
+            if run.began_ago_ms is not None:
+                began_ms = self._time_ms(run.began_ago_ms)
+                events.append((began_ms, 0, partial(self._record_run, node, run, began_ms)))
+            if run.ended_ago_ms is not None:
+                ended_ms = self._time_ms(run.ended_ago_ms)
+                events.append((ended_ms, 2, partial(self._record_end_of_run, node, run, ended_ms)))
+        for *_, record in sorted(events, key=lambda event: event[:2]):
+            record()
+
+    def _time_ms(self, ago_ms: int) -> int:
+        return self._at_ms - max(0, ago_ms)
+
+    def _is_current(self, node: NodeId, at_ms: int) -> bool:
+        """Return whether an event on this node is newer than the group's assignment and its latest outage."""
+        editor = self._editor
+        if self._old.owned != node or at_ms < editor.track.confirmed_ms:
+            return False
+        return all(outage.began_ms <= at_ms for outage in editor.outages)
+
+    def _add_late(self, outage: Outage) -> None:
+        ages_ms = (run.began_ago_ms for _, run in self._evidence.runs if run.began_ago_ms is not None)
+        self._editor.add_late(outage, map(self._time_ms, ages_ms))
+
+    def _record_run(self, node: NodeId, run: GroupRun, began_ms: int) -> None:
+        editor, ended_ms = self._editor, self._time_ms(run.ended_ago_ms or 0)
+        if self._is_current(node, began_ms) and self._wanted and ended_ms > editor.track.wanted_ms:
+            self._recording.enter_service(self._group, began_ms)
+            editor.restore(STOPPED, began_ms, began_ms)
+        self._shorten_abandoned_outage(began_ms, began_ms)
+        editor.doubt(began_ms + _SAME_TIME_MS, ended_ms - _SAME_TIME_MS)
+
+    def _record_end_of_run(self, node: NodeId, run: GroupRun, ended_ms: int) -> None:
+        editor = self._editor
+        if any(abs(outage.began_ms - ended_ms) <= _SAME_TIME_MS for outage in editor.outages) or not self._watched:
+            return
+        resource = next((resource for resource in self._watched if resource.id == run.resource), self._watched[0])
+        failure = next((failure for _, failure in self._evidence.failures if failure.resource == run.resource), None)
+        if failure is not None and failure.count > 1:
+            outage = self._failure(resource, node, failure.detail, ended_ms)
+        else:
+            outage = replace(self._stop(resource, ended_ms, ended_ms), certain=False)
+        if not self._is_current(node, ended_ms) or ended_ms < editor.track.wanted_ms:
+            self._add_late(outage)
+        elif STOPPED not in editor.track.impairments:
+            self._begin(outage)
 
     def _record_failure(self, node: NodeId, failure: ResourceFailure) -> None:
         resource = next((resource for resource in self._watched if resource.id == failure.resource), None)
         if resource is None:
             return
-        editor, failed_ms = self._editor, self._at_ms - max(0, failure.ago_ms)
+        editor, failed_ms = self._editor, self._time_ms(failure.ago_ms)
         outage = self._failure(resource, node, failure.detail, failed_ms)
-        following = next((known for known in editor.outages if known.began_ms > failed_ms), None)
-        if following is not None or self._old.owned != node or failed_ms < editor.track.confirmed_ms:
-            # The report comes after the next outage has begun, and does not say whether a restart succeeded before.
-            editor.add(intervals.ended(outage, failed_ms, following.began_ms if following else failed_ms))
+        if not self._is_current(node, failed_ms):
+            self._add_late(outage)
             return
         could_not_start = StartFailed.occurs_in(failure.detail)
-        if not could_not_start:
-            self._doubt_until(failed_ms)
-        has_restarted = failure.count > 1 + could_not_start
-        self._begin(intervals.with_doubt(outage, failed_ms, self._at_ms) if has_restarted else outage)
+        if not self._has_runs and not could_not_start and self._was_starting():
+            editor.doubt(self._confirmed_ms, failed_ms)
+        self._begin(outage)
+        is_first_attempt = could_not_start and failure.count == 1 and self._has_failed(resource)
+        if not self._has_runs and not is_first_attempt and self._at_ms - failed_ms > _REPORT_MS:
+            editor.doubt(failed_ms, self._at_ms)
+
+    def _has_failed(self, resource: Resource) -> bool:
+        return resource.state is ResourceState.FAILED and resource.state is not self._earlier(resource).state
 
     def _failure(self, resource: Resource, node: NodeId | None, detail: str, failed_ms: int) -> Outage:
         config = self._recording.after
@@ -131,6 +252,8 @@ class ResourceOutages:
         outage = self._editor.outage(cause, name, (earliest_ms, failed_ms, failed_ms))
         return replace(outage, certain=not _is_still_running(detail))
 
+    # --- losses, stops and recoveries -------------------------------------------------------------------------------
+
     def _record_loss(self, loss: Outage) -> None:
         editor = self._editor
         start_ms = loss.earliest_ms, loss.began_ms, loss.latest_ms
@@ -140,9 +263,12 @@ class ResourceOutages:
             return
         if self._old.waiting and not editor.in_service:
             return
+        if not editor.in_service:
+            editor.abandon_start(max(self._confirmed_ms, editor.track.wanted_ms), outage.earliest_ms)
         self._recording.enter_service(self._group, outage.earliest_ms)
         if (known := editor.open) is not None:
-            self._doubt_until(outage.latest_ms)
+            if self._was_starting():
+                editor.doubt(self._confirmed_ms, outage.latest_ms)
             editor.outages[-1] = replace(editor.outages[-1], setback=known.setback if known.failed_ms else loss.cause)
         self._begin(outage)
 
@@ -157,23 +283,34 @@ class ResourceOutages:
         has_stopped = not all(map(_may_serve, self._watched))
         if lost and not is_first_start and STOPPED not in editor.track.impairments:
             # A resource that is stopping may still serve.
-            self._begin(replace(self._stop(lost), certain=has_stopped))
+            self._begin(replace(self._reported_stop(lost), certain=has_stopped))
             return
         outage = editor.open if STOPPED in editor.track.impairments else None
-        if has_stopped and outage is not None and not outage.certain and not outage.continued:
-            editor.outages[-1] = replace(outage, certain=True, latest_ms=max(outage.began_ms, self._at_ms))
+        if outage is None or outage.certain or outage.continued:
+            return
+        latest_ms = max(outage.began_ms, self._at_ms)
+        if has_stopped:
+            editor.outages[-1] = replace(outage, certain=True, latest_ms=latest_ms)
+        elif any(StaysFailed.occurs_in(resource.detail) for resource in self._watched):
+            # Its termination changes no state, so no report will follow.
+            editor.outages[-1] = replace(outage, certain=True, latest_ms=latest_ms + _TERMINATION_MS)
 
-    def _stop(self, lost: list[Resource]) -> Outage:
-        node, move = self._recording.before.node_name(self._old.owner), self._old.move
+    def _reported_stop(self, lost: list[Resource]) -> Outage:
         ages_ms = [self._evidence.ages_ms[resource.id] for resource in lost if resource.id in self._evidence.ages_ms]
         if ages_ms:
             earliest_ms = began_ms = self._at_ms - max(ages_ms)
         else:
             earliest_ms = max(self._confirmed_ms, self._editor.track.requested_ms)
             began_ms = earliest_ms if self._editor.track.requested_ms else self._at_ms
+        return self._stop(lost[0], earliest_ms, began_ms)
+
+    def _stop(self, resource: Resource, earliest_ms: int, began_ms: int) -> Outage:
+        node, move = self._recording.before.node_name(self._old.owner), self._old.move
         start_ms = earliest_ms, began_ms, self._at_ms
         if move is None:
-            return self._editor.outage(StoppedToRestart(resource=lost[0].name, node=node), node, start_ms, planned=True)
+            return self._editor.outage(
+                StoppedToRestart(resource=resource.name, node=node), node, start_ms, planned=True
+            )
         cause = StoppedToMove(group=self._group.name, node=node, because=move.because)
         return self._editor.outage(cause, node, start_ms, planned=not self._follows_failure(move.cause))
 
@@ -198,17 +335,21 @@ class ResourceOutages:
         has_started = self._evidence.failures or not all(is_up(self._earlier(resource)) for resource in self._watched)
         ended_ms = self._at_ms - min(ages_ms, default=0)
         earliest_end_ms = self._confirmed_ms if has_started and not ages_ms else ended_ms
-        cut_short = next((outage for outage in reversed(editor.outages) if outage.ended_ms is not None), None)
-        if has_started and cut_short is not None and not cut_short.recovered and cut_short.ended_ms is not None:
-            position = editor.outages.index(cut_short)
-            editor.outages[position] = intervals.ended(
-                cut_short,
-                min(earliest_end_ms, cut_short.earliest_end_ms or ended_ms),
-                min(ended_ms, cut_short.ended_ms),
-            )
+        if has_started:
+            self._shorten_abandoned_outage(earliest_end_ms, ended_ms)
         if self._wanted:
             self._recording.enter_service(self._group, ended_ms)
             editor.restore(STOPPED, earliest_end_ms, ended_ms)
+
+    def _shorten_abandoned_outage(self, earliest_end_ms: int, ended_ms: int) -> None:
+        """Apply a recovery that is reported after the group was taken offline."""
+        outages = self._editor.outages
+        begun = (outage for outage in reversed(outages) if outage.ended_ms is not None and outage.began_ms <= ended_ms)
+        outage = next(begun, None)
+        if outage is None or outage.recovered or outage.ended_ms is None:
+            return
+        earliest_end_ms = min(earliest_end_ms, outage.earliest_end_ms or ended_ms)
+        outages[outages.index(outage)] = intervals.ended(outage, earliest_end_ms, min(ended_ms, outage.ended_ms))
 
 
 def _is_still_running(failure: str) -> bool:

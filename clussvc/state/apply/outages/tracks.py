@@ -6,7 +6,7 @@ Impairments that overlap therefore make one outage, and only time in service cou
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from clussvc.model.hot_values import replace
 from clussvc.model.outages.ledger import IMPAIRMENTS_MAX, RECENT_MAX, Track
@@ -67,6 +67,12 @@ class TrackEditor:
         self.track = replace(self.track, periods=(*earlier, (since_ms, at_ms)), impairments=(), restored_ms=(0, 0))
         return at_ms
 
+    def abandon_start(self, since_ms: int, until_ms: int) -> None:
+        """Note a period in which a first start may have succeeded without a report."""
+        if since_ms < until_ms:
+            abandoned = *self.track.abandoned, (since_ms, until_ms)
+            self.track = replace(self.track, abandoned=abandoned[-RECENT_MAX:])
+
     def impair(self, key: str, outage: Outage) -> None:
         """Add an outage that lasts until :meth:`restore` is called with this key."""
         impairments = self.track.impairments
@@ -88,14 +94,39 @@ class TrackEditor:
 
     def add(self, outage: Outage) -> None:
         """Add the parts of an outage that fall into the periods in service."""
+        for start in self.track.abandoned:
+            self._add_possible(outage, *start)
         for since_ms, until_ms in self.track.periods:
-            if outage.ended_ms is not None and outage.ended_ms < since_ms:
+            if outage.ended_ms is not None and outage.ended_ms <= since_ms and outage.earliest_ms < since_ms:
                 return
             part = intervals.not_before(outage, min(since_ms, self._blank.noticed_ms or since_ms))
             if until_ms is None or (part.ended_ms is not None and part.ended_ms <= until_ms):
                 self._merge(part)
             elif part.began_ms < until_ms:
                 self._merge(replace(intervals.ended(part, part.earliest_end_ms or until_ms, until_ms), recovered=False))
+
+    def add_late(self, outage: Outage, ends_ms: Iterable[int]) -> None:
+        """Add an outage of which only the start was reported. It has lasted until the next known event at most."""
+        limits_ms = [*ends_ms, *(until_ms or 0 for _, until_ms in (*self.track.periods, *self.track.abandoned))]
+        for known in self.outages:
+            limits_ms.append(known.began_ms)
+            if known.assigned_ms is not None and known.assigned_ms > outage.began_ms:
+                limits_ms.append(known.ended_ms or 0)
+        ended_ms = min((at_ms for at_ms in limits_ms if at_ms > outage.began_ms), default=outage.began_ms)
+        self.add(intervals.ended(outage, outage.began_ms, ended_ms))
+
+    def _add_possible(self, outage: Outage, since_ms: int, until_ms: int) -> None:
+        """Add the part of an outage in which the group may have been in service. It counts as no downtime."""
+        from_ms = max(outage.earliest_ms, since_ms)
+        if from_ms < until_ms and (outage.ended_ms is None or outage.ended_ms > since_ms):
+            part = replace(outage, earliest_ms=from_ms, began_ms=until_ms, certain=False, doubts=(), recovered=False)
+            self._merge(intervals.ended(part, until_ms, until_ms))
+
+    def doubt(self, from_ms: int, until_ms: int) -> None:
+        """Note that the subject may have served in this period, whichever outages it overlaps."""
+        for position, outage in enumerate(self.outages):
+            end_ms = until_ms if outage.ended_ms is None else min(until_ms, outage.ended_ms)
+            self.outages[position] = intervals.with_doubt(outage, from_ms, end_ms)
 
     def _merge(self, outage: Outage) -> None:
         if outage.ended_ms is not None and self.open is not None and intervals.overlap(self.open, outage):
@@ -119,6 +150,8 @@ class TrackEditor:
         """Return when the subject began to serve before the outage at this position."""
         began_ms = self.outages[position].began_ms
         starts_ms = [since_ms for since_ms, _ in self.track.periods if since_ms <= began_ms]
+        if not self.outages[position].certain:
+            starts_ms = [since_ms for since_ms, until_ms in self.track.abandoned if until_ms == began_ms] or starts_ms
         previous_end_ms = self.outages[position - 1].ended_ms if position else None
         return max([*starts_ms, min(previous_end_ms or 0, began_ms)])
 

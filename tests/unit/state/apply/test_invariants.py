@@ -72,6 +72,7 @@ from clussvc.state.updates import (
     FencingFailed,
     ForcePrimary,
     GroupReleased,
+    GroupRun,
     MarkRollout,
     MoveGroup,
     MoveResource,
@@ -465,6 +466,10 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         incarnation=SMALL,
         lines=st.lists(STATUS, max_size=3).map(tuple),
         failures=st.lists(FAILURE, max_size=2).map(tuple),
+        runs=st.lists(
+            st.builds(GroupRun, group=GROUPS, began_ago_ms=st.none() | SMALL, ended_ago_ms=st.none() | SMALL),
+            max_size=3,
+        ).map(tuple),
     ),
 )
 """One strategy for each update; test_every_update_is_drawn checks that none is missing."""

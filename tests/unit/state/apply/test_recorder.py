@@ -7,8 +7,8 @@ import pytest
 from clussvc.model.facts.nodes.down import HeartbeatTimeout, Withdrew
 from clussvc.model.facts.nodes.outages import PowerLoss, ServiceExit
 from clussvc.model.facts.outages import ClientsCutOff, DeletedInService, NodeLost, ResourceLost, StoppedToMove
-from clussvc.model.facts.resources.causes import ProcessKilled
-from clussvc.model.facts.resources.details import StartFailed
+from clussvc.model.facts.resources.causes import ForcedFailure, ProcessKilled
+from clussvc.model.facts.resources.details import StartFailed, StaysFailed
 from clussvc.model.facts.serving import CommitsWait, OwnerPaused
 from clussvc.model.ids import RequestId
 from clussvc.model.levels import LEVEL_MIN
@@ -37,6 +37,7 @@ from tests.unit.state.world import (
 
 START_MS = 2_000_000
 ONLINE, OFFLINE, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceState.FAILED
+STARTING, STOPPING = ResourceState.ONLINE_PENDING, ResourceState.OFFLINE_PENDING
 KILLED = ProcessKilled(pid=7, program="app", signal="SIGKILL")
 
 
@@ -65,10 +66,11 @@ class Cluster:
             if row.withdrawn:
                 del self.table[row.id]
 
-    def report(self, at_s, states, *, node=N1, failures=(), age_s=0):
+    def report(self, at_s, states, *, node=N1, failures=(), age_s=0, runs=()):
         lines = tuple(updates.ResourceStatus(resource=key, state=state) for key, state in states.items())
         ages_ms = {} if age_s is None else dict.fromkeys(states, round(1_000 * age_s))
-        self.do(at_s, updates.ReportStates(**self.member(node), lines=lines, failures=failures, ages_ms=ages_ms))
+        report = updates.ReportStates(**self.member(node), lines=lines, failures=failures, ages_ms=ages_ms, runs=runs)
+        self.do(at_s, report)
 
     def member(self, node):
         return {"node": node, "incarnation": self.config.nodes[node].incarnation}
@@ -109,6 +111,20 @@ class Cluster:
         """Return the earliest, estimated and latest start, and the end of each row."""
         rows = ((row.earliest_ms, row.began_ms, row.latest_ms, row.ended_ms) for row in self.rows(subject))
         return [tuple(at_ms and (at_ms - START_MS) / 1_000 for at_ms in row) for row in rows]
+
+    def doubts(self):
+        """Return the periods of doubt of all rows."""
+        doubts = (doubt for row in self.rows() for doubt in row.doubts)
+        return [tuple(round((at_ms - START_MS) / 1_000, 1) for at_ms in doubt) for doubt in doubts]
+
+
+def failure(ago_s, key=SITE, detail=KILLED, count=1):
+    return updates.ResourceFailure(resource=key, detail=detail, ago_ms=1_000 * ago_s, count=count)
+
+
+def run(began_ago_s, ended_ago_s=None):
+    began_ago_ms, ended_ago_ms = (ago_s and 1_000 * ago_s for ago_s in (began_ago_s, ended_ago_s))
+    return updates.GroupRun(group=WEB, began_ago_ms=began_ago_ms, ended_ago_ms=ended_ago_ms, resource=SITE)
 
 
 def silence(seconds, **fields):
@@ -235,6 +251,129 @@ def test_a_loss_that_is_noticed_after_the_group_was_taken_offline_counts_until_t
     cluster.down(100, silence(3))
 
     assert [(96.9, 97, 98, 99)] == cluster.times()
+
+
+def test_a_run_between_a_late_failure_and_a_move_is_no_downtime(cluster):
+    cluster.do(12, MOVE)
+    cluster.report(20, {SITE: STOPPING}, failures=(failure(10),), age_s=1, runs=(run(None, 10), run(9, 1)))
+
+    assert [(10, 10, 10, 11), (19, 19, 20, None)] == cluster.times()
+    assert [False, True] == [row.planned for row in cluster.rows()]
+
+
+def test_merged_failures_are_separated_by_their_runs(cluster):
+    runs = run(None, 10), run(9, 5), run(4)
+    cluster.report(20, {SITE: ONLINE}, failures=(failure(10, count=2),), age_s=4, runs=runs)
+
+    assert [(10, 10, 10, 11), (15, 15, 15, 16)] == cluster.times()
+    assert all(ResourceLost.occurs_in(row.cause) for row in cluster.rows())
+
+
+def test_runs_that_are_reported_twice_change_nothing(cluster):
+    cluster.report(20, {SITE: ONLINE}, failures=(failure(10),), age_s=9, runs=(run(None, 10), run(9)))
+    rows = cluster.rows()
+    cluster.report(21, {}, runs=(run(None, 11), run(10)))
+
+    assert rows == cluster.rows()
+
+
+def test_a_restart_that_left_no_trace_in_the_states_is_an_outage(cluster):
+    cluster.report(20, {}, runs=(run(None, 10), run(9)))
+
+    assert [(10, 10, 11, 11)] == cluster.times()
+
+
+def test_a_run_that_is_reported_after_a_request_to_stop_ends_the_outage(cluster):
+    cluster.fail(10, SITE)
+    cluster.do(15, updates.OfflineGroup(group=WEB))
+    cluster.report(20, {SITE: OFFLINE}, runs=(run(9, 1),))
+
+    assert [(10, 10, 10, 11)] == cluster.times()
+
+
+def test_a_release_that_overtakes_the_reports_leaves_the_start_in_doubt(cluster):
+    cluster.fail(10, SITE)
+    cluster.report(11, {SITE: STARTING})
+    cluster.do(12, MOVE)
+    cluster.do(15, updates.GroupReleased(group=WEB, epoch=1, node=N1, because="a test"))
+
+    assert [(11, 15)] == cluster.doubts()
+
+
+@pytest.mark.parametrize(("level", "doubts"), [(LEVEL_MIN, [(11, 15)]), (LEVEL_MIN + 1, [])])
+def test_only_without_runs_is_an_interrupted_start_in_doubt(cluster, level, doubts):
+    cluster.config = replace(cluster.config, level=level)
+    cluster.fail(10, SITE)
+    cluster.report(11, {SITE: STARTING}, age_s=None)
+    cluster.do(12, MOVE)
+    cluster.report(15, {SITE: STOPPING}, age_s=None)
+
+    assert doubts == cluster.doubts()
+
+
+def test_without_runs_the_time_since_a_late_failure_is_in_doubt(cluster):
+    cluster.config = replace(cluster.config, level=LEVEL_MIN)
+    cluster.report(20, {SITE: STARTING}, failures=(failure(10),), age_s=None)
+
+    assert [(10, 20)] == cluster.doubts()
+
+
+def test_a_first_start_on_a_lost_owner_may_have_had_an_outage_without_downtime():
+    cluster = Cluster(three_nodes())
+    cluster.do(0, updates.OnlineGroup(group=WEB, to=None))
+    cluster.report(1, {SITE: STARTING})
+    cluster.do(9, updates.OfflineGroup(group=WEB))
+    cluster.down(10, silence(3))
+
+    assert [(6.9, 9, 9, 9)] == cluster.times()
+    assert not cluster.rows()[0].certain
+
+
+def test_a_late_failure_is_recorded_before_the_loss_that_ended_a_first_start():
+    cluster = Cluster(three_nodes())
+    cluster.do(0, updates.OnlineGroup(group=WEB, to=None))
+    cluster.report(1, {SITE: STARTING})
+    cluster.down(10, silence(3))
+    cluster.up(11)
+    cluster.report(12, {}, failures=(failure(8),))
+
+    assert [(4, 6.9, 6.9, 6.9), (6.9, 7, 8, None)] == cluster.times()
+
+
+def test_a_group_that_is_wanted_again_while_it_stops_is_restarted(cluster):
+    cluster.do(10, updates.OfflineGroup(group=WEB))
+    cluster.report(11, {SITE: STOPPING})
+    cluster.do(12, updates.OnlineGroup(group=WEB, to=None))
+    cluster.report(14, {SITE: STARTING})
+    cluster.report(15, {SITE: ONLINE})
+
+    assert [(12, 12, 14, 15)] == cluster.times()
+
+
+def test_a_report_of_a_late_failure_confirms_nothing_after_it(cluster):
+    cluster.report(20, {SITE: ONLINE}, failures=(failure(10),), age_s=9)
+    cluster.down(30, Withdrew())
+
+    assert [(10, 10, 10, 11), (11, 30, 30, None)] == cluster.times()
+
+
+def test_a_failure_that_is_reported_after_the_deletion_of_its_resource_counts(cluster):
+    cluster.do(12, updates.OfflineGroup(group=WEB))
+    cluster.report(13, {SITE: OFFLINE})
+    cluster.do(14, updates.DeleteResource(resource=SITE), updates.DeleteGroup(group=WEB))
+    cluster.report(20, {}, failures=(failure(10),))
+
+    assert [(10, 10, 12, 12)] == cluster.times()
+
+
+def test_an_outage_becomes_certain_if_a_resource_stays_failed_after_a_forced_failure(cluster):
+    line = updates.ResourceStatus(resource=SITE, state=FAILED, detail=StaysFailed(failure=ForcedFailure(), decision=""))
+    cluster.do(
+        10, updates.ReportStates(**cluster.member(N1), lines=(line,), failures=(failure(0, SITE, ForcedFailure()),))
+    )
+
+    assert [(10, 10, 10.08, None)] == cluster.times()
+    assert cluster.rows()[0].certain
 
 
 def test_overlapping_causes_make_one_outage(cluster):
