@@ -58,6 +58,8 @@ class MachineClock:
         self._since_us = scheduler.now_us
         self._shown_us = offset_ms * 1000
         self.rate_ppm = 0
+        self._rates = [(0, 0)]
+        """Each drift so far, with the true millisecond at which it began."""
         self.wall_offset_ms = 0
         self._asked_us, self._answer_us = -1, 0
 
@@ -66,6 +68,18 @@ class MachineClock:
         self._shown_us, self._since_us = self.now_us, self._scheduler.now_us
         self._asked_us = -1
         self.rate_ppm = rate_ppm
+        self._rates.append((self._scheduler.now_ms, rate_ppm))
+
+    def true_age_ms(self, age_ms: int, at_ms: int) -> int:
+        """Return the true length of a period that this clock has measured up to the true time ``at_ms``."""
+        left_ms, until_ms = float(age_ms), at_ms
+        for since_ms, rate_ppm in reversed(self._rates):
+            speed = 1 + rate_ppm / 1_000_000
+            measured_ms = max(0, until_ms - since_ms) * speed
+            if left_ms <= measured_ms:
+                return round(at_ms - until_ms + left_ms / speed)
+            left_ms, until_ms = left_ms - measured_ms, min(until_ms, since_ms)
+        return round(at_ms + left_ms)
 
     def lose(self, stopped_us: int) -> None:
         """Take back the time for which the clock was stopped. Nothing on the machine has read it meanwhile."""

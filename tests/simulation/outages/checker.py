@@ -8,15 +8,16 @@ Two things cannot be measured, and are defined by the injected faults alone: a p
 heartbeats, and what a member's service had been unable to report when it was killed.
 
 The truth comes from the monitors and from the administrators' requests, never from the rows. Entries are recorded with
-their true time, because some faults set wall clocks wrong by months.
+their true times and ages, because some faults set wall clocks wrong by months, or make a steady clock drift by 20 %.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, fields, replace
+from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
@@ -32,7 +33,7 @@ from clussvc.model.outages.outage import Outage
 from clussvc.model.settings import LAN
 from clussvc.state.apply.entry import Applied
 from clussvc.state.apply.outages.recorder import record_outages
-from clussvc.state.updates import Proposal, ReportNodeOutage
+from clussvc.state.updates import Proposal, ReportNodeOutage, ReportServing, ReportStates, Update
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.scheduler import WALL_START_MS
@@ -83,8 +84,8 @@ class OutageChecker:
             return
         at_ms, outages = WALL_START_MS + self._world.status.proposed_ms(proposal), applied.outages
         self._reported_ms[proposal.proposer] = at_ms
-        if self._ledger is not None or at_ms != proposal.at_ms:
-            updates = [_shifted(update, at_ms - proposal.at_ms) for update in applied.updates]
+        updates = self._with_true_times(proposal, applied.updates)
+        if self._ledger is not None or at_ms != proposal.at_ms or updates != applied.updates:
             earlier = replace(before, outages=self._ledger or before.outages)
             self._ledger, outages, _ = record_outages(earlier, applied.config, replace(proposal, at_ms=at_ms), updates)
         for outage in outages:
@@ -96,6 +97,14 @@ class OutageChecker:
             if old and (not new or (old.persistent_state, old.group) != (new.persistent_state, new.group)):
                 for group in {old.group, (new or old).group}:
                     self._requests[group].append((key, at_ms, WALL_START_MS + self._world.now_ms))
+
+    def _with_true_times(self, proposal: Proposal, updates: tuple[Update, ...]) -> tuple[Update, ...]:
+        """Return the updates as the proposer would have written them with correct clocks."""
+        machine, at_ms = self._world.nodes.get(proposal.proposer), self._world.status.proposed_ms(proposal)
+        if machine is None:
+            return updates
+        true_age = partial(machine.clock.true_age_ms, at_ms=at_ms)
+        return tuple(_redated(update, proposal.at_ms, WALL_START_MS + at_ms, true_age) for update in updates)
 
     def sample(self) -> None:
         """Note what runs now."""
@@ -111,6 +120,7 @@ class OutageChecker:
             if machine.suspended:
                 self._pauses[machine.id].append(sample)
                 continue
+            self._pauses.pop(machine.id, None)  # A power loss has ended the pause of a machine without a service.
             for monitor in machine.monitors.values():
                 if monitor.dead or machine.excused:
                     sample.unknown |= monitor.running.keys()
@@ -234,8 +244,29 @@ def _is_impaired(machine: Machine, now_us: int) -> bool:
     )
 
 
-def _shifted(update: object, by_ms: int):
-    return replace(update, began_ms=update.began_ms + by_ms) if isinstance(update, ReportNodeOutage) else update
+def _redated(update: Update, shown_ms: int, true_ms: int, true_age: Callable[[int], int]) -> Update:
+    match update:
+        case ReportNodeOutage():
+            return replace(update, began_ms=true_ms - true_age(shown_ms - update.began_ms))
+        case ReportServing():
+            return replace(update, gaps=_with_true_ages(update.gaps, true_age))
+        case ReportStates():
+            return replace(
+                update,
+                ages_ms={key: true_age(age_ms) for key, age_ms in update.ages_ms.items()},
+                failures=_with_true_ages(update.failures, true_age),
+                runs=_with_true_ages(update.runs, true_age),
+            )
+        case _:
+            return update
+
+
+def _with_true_ages(parts: tuple, true_age: Callable[[int], int]) -> tuple:
+    corrected = []
+    for part in parts:
+        ages_ms = {field.name: getattr(part, field.name) for field in fields(part) if field.name.endswith("ago_ms")}
+        corrected.append(replace(part, **{name: age_ms and true_age(age_ms) for name, age_ms in ages_ms.items()}))
+    return tuple(corrected)
 
 
 def _wanted_by_group(config: Config) -> dict[GroupId, set[ResourceId]]:
