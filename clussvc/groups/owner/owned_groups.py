@@ -447,10 +447,10 @@ class OwnedGroups:
             wanted.stable |= step.stable
             wanted.report_due |= step.report_due
             self._schedule.set_timer(group_id, step.next_ms)
-            self._collect_proposals(config, group, step, wanted)
+            self._collect_proposals(config, group, step, wanted, now_ms)
         return wanted
 
-    def _collect_proposals(self, config: Config, group: Group, step: Step, wanted: StepResult) -> None:
+    def _collect_proposals(self, config: Config, group: Group, step: Step, wanted: StepResult, now_ms: int) -> None:
         sequencer = self._table.sequencers[group.id]
         if step.released or step.failover_requests:
             # A proposal may be lost, so keep stepping this group until the log has answered.
@@ -465,7 +465,7 @@ class OwnedGroups:
             self._schedule.mark_dirty(group.id)
         wanted.failovers += _failover_requests(group, sequencer, step.failover_requests)
         if step.released:
-            wanted.releases.append(self._release(group))
+            wanted.releases.append(self._release(group, now_ms))
 
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
         outlasts = bool(stopping_dependents(config, group)) or awaits_demotion(config, group)
@@ -493,9 +493,10 @@ class OwnedGroups:
             self._drop(sequencer.group)
         return step
 
-    def _release(self, group: Group) -> GroupReleased:
+    def _release(self, group: Group, now_ms: int) -> GroupReleased:
         because = group.move.because if group.move else "all its resources have stopped"
-        return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because)
+        runs = self._reports.runs.of_release(group.id, now_ms)
+        return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because, runs=runs)
 
     def report(self, incarnation: int, now_ms: int) -> ReportStates | None:
         """Return the resource states that differ from the replicated ones, and the new failures, or None."""

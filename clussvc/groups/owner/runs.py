@@ -30,6 +30,7 @@ class _Run:
     ended_ms: int | None = None
     resource: ResourceId | None = None
     """The resource that has ended it; None if the group was no longer wanted."""
+    has_failed: bool = False
 
 
 class GroupRuns:
@@ -49,7 +50,7 @@ class GroupRuns:
             self._end_if_stopped(group, wanted, at_ms)
         elif wanted and all(local.reported_state[0] is ResourceState.ONLINE for local in wanted.values()):
             began_ms = max(at_ms, *(local.started_ms or 0 for local in wanted.values()))
-            self._begin(group, _Run(began_ms, is_known=not has_started))
+            self._begin(group, _Run(began_ms, is_known=not has_started and not runs))
 
     def _begin(self, group: GroupId, run: _Run) -> None:
         runs = self._runs.setdefault(group, [])
@@ -66,6 +67,7 @@ class GroupRuns:
         stops = [(stopped_ms, key) for stopped_ms, key in stops if stopped_ms >= run.began_ms]
         if stops or not wanted:
             run.ended_ms, run.resource = min(stops, default=(at_ms, None))
+            run.has_failed = run.resource is not None and wanted[run.resource].state is ResourceState.FAILED
             self._unsettled[group] = None
 
     def has_hidden(self, now_ms: int) -> bool:
@@ -81,6 +83,10 @@ class GroupRuns:
             earlier = (run for run in self._runs[group] if run.began_ms < until_ms)
             reports += [_with_ages(group, run, now_ms, until_ms) for run in earlier]
         return tuple(reports)
+
+    def of_release(self, group: GroupId, now_ms: int) -> tuple[GroupRun, ...]:
+        """Return all runs of a stopped group that the log has not confirmed."""
+        return tuple(_with_ages(group, run, now_ms, now_ms + 1) for run in self._runs.get(group, ()))
 
     def _is_hidden(self, group: GroupId, now_ms: int, changed: Container[GroupId]) -> bool:
         run, *later = self._runs[group]
@@ -117,4 +123,10 @@ def _with_ages(group: GroupId, run: _Run, now_ms: int, until_ms: int) -> GroupRu
     began_ago_ms = None if run.is_known else now_ms - run.began_ms
     if run.ended_ms is None or run.ended_ms >= until_ms:
         return GroupRun(group=group, began_ago_ms=began_ago_ms)
-    return GroupRun(group=group, began_ago_ms=began_ago_ms, ended_ago_ms=now_ms - run.ended_ms, resource=run.resource)
+    return GroupRun(
+        group=group,
+        began_ago_ms=began_ago_ms,
+        ended_ago_ms=now_ms - run.ended_ms,
+        resource=run.resource,
+        has_failed=run.has_failed,
+    )

@@ -8,6 +8,7 @@ from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause
 from clussvc.model.tags import tagged
+from clussvc.state.updates.states import GroupRun
 
 
 @tagged("MoveGroup")
@@ -58,6 +59,8 @@ class GroupReleased:
     epoch: int
     node: NodeId
     because: Text
+    runs: tuple[GroupRun, ...] = ()
+    """The runs whose start or end the log may lack, because a release can overtake reports. They only date outages."""
 
 
 @tagged("RequestFailover")

@@ -46,6 +46,7 @@ class GroupRun:
     """None while it lasts."""
     resource: ResourceId | None = None
     """The resource that stopped or failed first; None if the group was no longer wanted."""
+    has_failed: bool = False
 
 
 @tagged("ReportStates")

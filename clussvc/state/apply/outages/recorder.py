@@ -22,6 +22,7 @@ from clussvc.state.apply.outages.recording import STOPPED, Recording, wanted_res
 from clussvc.state.apply.outages.resources import Evidence, ResourceOutages
 from clussvc.state.apply.outages.tracks import TrackEditor
 from clussvc.state.updates import (
+    GroupReleased,
     Proposal,
     RecordUndo,
     ReportAutonomousRun,
@@ -69,6 +70,9 @@ def _evidence(recording: Recording) -> dict[GroupId, Evidence]:
     for key in changed_keys(before.resources, after.resources):
         concerned += [config.resources[key].group for config in (before, after) if key in config.resources]
     for report in recording.updates:
+        if isinstance(report, GroupReleased) and report.group in after.groups:
+            evidence[report.group].is_released = True
+            evidence[report.group].runs += [(report.node, run) for run in report.runs]
         if not isinstance(report, ReportStates):
             continue
         for failure in report.failures:

@@ -33,6 +33,8 @@ _REPORT_MS: Final = 40
 """The usual delay of a report. Nothing is in doubt for so short a time."""
 _TERMINATION_MS: Final = 80
 """The time that is allowed for a termination which is not reported."""
+_STUCK_MS: Final = 5_000
+"""How much longer than the detection time the reports of a member are assumed to be stuck at most."""
 _SAME_TIME_MS: Final = 5
 """How much two reports of one event may differ in its time."""
 
@@ -44,6 +46,7 @@ class Evidence:
     failures: list[tuple[NodeId, ResourceFailure]] = field(default_factory=list)
     ages_ms: dict[ResourceId, int] = field(default_factory=dict)
     runs: list[tuple[NodeId, GroupRun]] = field(default_factory=list)
+    is_released: bool = False
 
 
 class ResourceOutages:
@@ -146,7 +149,8 @@ class ResourceOutages:
 
     def _is_start_interrupted(self) -> bool:
         has_left = self._group.released or self._group.epoch != self._old.epoch
-        if (self._has_runs and not has_left) or not self._was_starting():
+        has_all_runs = self._has_runs and (self._evidence.is_released or not has_left)
+        if has_all_runs or not self._was_starting():
             return False
         earlier = wanted_resources(self._recording.before, self._old.id)
         is_waiting = any(RestartDue.occurs_in(resource.detail) for resource in earlier)
@@ -210,9 +214,11 @@ class ResourceOutages:
         if any(abs(outage.began_ms - ended_ms) <= _SAME_TIME_MS for outage in editor.outages) or not self._watched:
             return
         resource = next((resource for resource in self._watched if resource.id == run.resource), self._watched[0])
-        failure = next((failure for _, failure in self._evidence.failures if failure.resource == run.resource), None)
-        if failure is not None and failure.count > 1:
-            outage = self._failure(resource, node, failure.detail, ended_ms)
+        if run.has_failed:
+            details = (failure.detail for _, failure in self._evidence.failures if failure.resource == run.resource)
+            detail = next(details, "")
+            outage = self._failure(resource, node, detail, ended_ms)
+            outage = replace(outage, certain=bool(detail) and outage.certain)
         else:
             outage = replace(self._stop(resource, ended_ms, ended_ms), certain=False)
         if not self._is_current(node, ended_ms) or ended_ms < editor.track.wanted_ms:
@@ -226,6 +232,7 @@ class ResourceOutages:
             return
         editor, failed_ms = self._editor, self._time_ms(failure.ago_ms)
         outage = self._failure(resource, node, failure.detail, failed_ms)
+        self._complete_cause(outage)
         if not self._is_current(node, failed_ms):
             self._add_late(outage)
             return
@@ -237,13 +244,22 @@ class ResourceOutages:
         if not self._has_runs and not is_first_attempt and self._at_ms - failed_ms > _REPORT_MS:
             editor.doubt(failed_ms, self._at_ms)
 
+    def _complete_cause(self, failure: Outage) -> None:
+        """Add the details to an outage of which the log had only the end of the run."""
+        outages = self._editor.outages
+        for position, known in enumerate(outages):
+            is_bare = isinstance(known.cause, ResourceLost) and not known.cause.detail
+            if is_bare and abs(known.began_ms - failure.began_ms) <= _SAME_TIME_MS:
+                outages[position] = replace(known, cause=failure.cause)
+
     def _has_failed(self, resource: Resource) -> bool:
         return resource.state is ResourceState.FAILED and resource.state is not self._earlier(resource).state
 
     def _failure(self, resource: Resource, node: NodeId | None, detail: str, failed_ms: int) -> Outage:
         config = self._recording.after
         earliest_ms = failed_ms
-        if is_up(self._earlier(resource)) and not any(kind.occurs_in(detail) for kind in _NOTICED_AT_ONCE):
+        was_checked = bool(detail) and not any(kind.occurs_in(detail) for kind in _NOTICED_AT_ONCE)
+        if is_up(self._earlier(resource)) and was_checked:
             earliest_ms -= resource.is_alive_poll_interval_ms or type_of(config, resource).is_alive_interval_ms
         elif MonitorFailed.occurs_in(detail) or ServerExited.occurs_in(detail):
             earliest_ms -= _CLEANUP_MS
@@ -302,6 +318,10 @@ class ResourceOutages:
         else:
             earliest_ms = max(self._confirmed_ms, self._editor.track.requested_ms)
             began_ms = earliest_ms if self._editor.track.requested_ms else self._at_ms
+            if self._evidence.is_released and not self._has_runs and self._at_ms - earliest_ms > _REPORT_MS:
+                # The release has overtaken the report of the stop, and perhaps those of earlier failures.
+                stuck_ms = _STUCK_MS + self._recording.before.timing.down_after_ms()
+                earliest_ms = max(self._confirmed_ms, earliest_ms - stuck_ms)
         return self._stop(lost[0], earliest_ms, began_ms)
 
     def _stop(self, resource: Resource, earliest_ms: int, began_ms: int) -> Outage:

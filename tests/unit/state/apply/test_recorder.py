@@ -122,9 +122,11 @@ def failure(ago_s, key=SITE, detail=KILLED, count=1):
     return updates.ResourceFailure(resource=key, detail=detail, ago_ms=1_000 * ago_s, count=count)
 
 
-def run(began_ago_s, ended_ago_s=None):
+def run(began_ago_s, ended_ago_s=None, *, has_failed=False):
     began_ago_ms, ended_ago_ms = (ago_s and 1_000 * ago_s for ago_s in (began_ago_s, ended_ago_s))
-    return updates.GroupRun(group=WEB, began_ago_ms=began_ago_ms, ended_ago_ms=ended_ago_ms, resource=SITE)
+    return updates.GroupRun(
+        group=WEB, began_ago_ms=began_ago_ms, ended_ago_ms=ended_ago_ms, resource=SITE, has_failed=has_failed
+    )
 
 
 def silence(seconds, **fields):
@@ -262,7 +264,7 @@ def test_a_run_between_a_late_failure_and_a_move_is_no_downtime(cluster):
 
 
 def test_merged_failures_are_separated_by_their_runs(cluster):
-    runs = run(None, 10), run(9, 5), run(4)
+    runs = run(None, 10), run(9, 5, has_failed=True), run(4)
     cluster.report(20, {SITE: ONLINE}, failures=(failure(10, count=2),), age_s=4, runs=runs)
 
     assert [(10, 10, 10, 11), (15, 15, 15, 16)] == cluster.times()
@@ -291,7 +293,27 @@ def test_a_run_that_is_reported_after_a_request_to_stop_ends_the_outage(cluster)
     assert [(10, 10, 10, 11)] == cluster.times()
 
 
-def test_a_release_that_overtakes_the_reports_leaves_the_start_in_doubt(cluster):
+def test_a_release_that_overtakes_a_failure_is_dated_by_its_runs(cluster):
+    cluster.do(12, MOVE)
+    runs = (run(None, 5, has_failed=True),)
+    cluster.do(15, updates.GroupReleased(group=WEB, epoch=1, node=N1, because="a test", runs=runs))
+    assert [(10, 10, 15, None)] == cluster.times()
+    cluster.report(20, {}, failures=(failure(10),))
+
+    (row,) = cluster.rows()
+    assert (False, KILLED) == (row.planned, row.cause.detail)
+
+
+def test_without_runs_a_release_that_overtakes_the_reports_may_hide_a_failure(cluster):
+    cluster.config = replace(cluster.config, level=LEVEL_MIN)
+    cluster.do(5, MOVE)
+    cluster.do(6, updates.GroupReleased(group=WEB, epoch=1, node=N1, because="a test"))
+
+    assert [(1, 5, 6, None)] == cluster.times()
+
+
+def test_without_runs_a_release_that_overtakes_the_reports_leaves_the_start_in_doubt(cluster):
+    cluster.config = replace(cluster.config, level=LEVEL_MIN)
     cluster.fail(10, SITE)
     cluster.report(11, {SITE: STARTING})
     cluster.do(12, MOVE)
