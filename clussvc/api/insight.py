@@ -39,7 +39,7 @@ def explain(name: str = "", about: str = "", at_ms: int = 0, node: str = "", kin
 
     ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
     With ``node``, explain why the group is not on that node. Without ``kind``, ``notes`` name the other
-    objects with that name, if there are any.
+    objects with that name, if there are any. ``outages`` has the times and the cause of an outage that is explained.
     """
 
 

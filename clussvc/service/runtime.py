@@ -347,7 +347,10 @@ class Runtime:
         store: ConfigStore,
         log_record: Callable[[HistoryEntry], None],
         take_heartbeats: Callable[[], tuple[ReceivedHeartbeat, ...]],
+        recorded_index: int | None = None,
     ) -> None:
+        """``recorded_index`` is the last log entry in the store's history, if that is not the core's."""
+        self._recorded_index = core.index if recorded_index is None else recorded_index
         self.core = core
         """Only the core thread may change it. Other threads read single values, such as its configuration."""
         self._take_heartbeats = take_heartbeats
@@ -473,7 +476,7 @@ class Runtime:
 
     def _turn(self, event: Event, *, more: bool = False) -> None:
         """Handle one event. ``more`` means that the next one is already waiting."""
-        index, started_ms = self.core.index, self.clock.now_ms()
+        index, config, started_ms = self.core.index, self.core.config, self.clock.now_ms()
         since_ms = self._merging_since_ms if self._merging_since_ms is not None else started_ms
         more = more and isinstance(event, Committed | CommandArrived) and started_ms - since_ms < MERGE_MS
         self._merging_since_ms = since_ms if more else None
@@ -486,7 +489,7 @@ class Runtime:
         self._pauses.follow(started_ms, has_deadline=self.core.has_fence_deadline)
         self._quorum_until_ms = self.core.quorum_until_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
-            self._handle_applied(event, index)
+            self._handle_applied(event, index, config)
         if actions or not more:
             self._publish_index(has_acted=not tick_follows)
         self._tracing.trace_turn(self.core.config, event, actions)
@@ -519,20 +522,25 @@ class Runtime:
         for _ in range(min(most, len(self._unlogged))):
             self._log_record(self.secrets.entry(self._unlogged.popleft()))
 
-    def _handle_applied(self, event: Committed | ConfigInstalled, previous_index: int) -> None:
+    def _handle_applied(self, event: Committed | ConfigInstalled, previous_index: int, previous: Config | None) -> None:
         self.secrets.update_config(event.config)
-        if isinstance(event, Committed):
+        if isinstance(event, ConfigInstalled):
+            self._record_jump(event.index, event.config)
+        else:
+            if previous is not None and previous_index > self._recorded_index:
+                self._record_jump(previous_index, previous)  # That state has come with a change of quorum.
             entries = history_entries(event.index, event.proposal.at_ms, event.records)
             self._unlogged += entries
-            outages = _outages_of(event)
-        else:
-            now_ms = self.clock.wall_ms()
-            entries = [gap_entry(event.index, event.config, now_ms)]
-            outages = EntryOutages(
-                index=event.index, at_ms=now_ms, outages=event.config.outages.open, missed_after=previous_index
-            )
-        self._writer.add(event.index, event.config, entries, outages)
+            self._writer.add(event.index, event.config, entries, _outages_of(event))
+        self._recorded_index = event.index
         self._on_applied(event)
+
+    def _record_jump(self, index: int, config: Config) -> None:
+        """Store a state that this node has not reached entry by entry, with a gap for those that it has missed."""
+        now_ms, has_missed = self.clock.wall_ms(), index > self._recorded_index
+        missed_after = self._recorded_index if has_missed else None
+        outages = EntryOutages(index=index, at_ms=now_ms, outages=config.outages.open, missed_after=missed_after)
+        self._writer.add(index, config, [gap_entry(index, config, now_ms)] if has_missed else [], outages)
 
     def _stop(self, action: StopService) -> None:
         self.stopped_because = action.reason

@@ -16,6 +16,8 @@ class ForcedNote:
 
     generation: int
     nodes: tuple[str, ...]
+    own_index: int = 0
+    """The index at which that log begins, if it continues this node's own state."""
 
 
 def write_note(file: NodeConfig, note: ForcedNote) -> None:
@@ -27,7 +29,8 @@ def read_note(file: NodeConfig) -> ForcedNote | None:
     """Return the note, or None if it is missing or damaged."""
     try:
         content = json.loads(_path(file).read_bytes())
-        return ForcedNote(generation=int(content["generation"]), nodes=tuple(map(str, content["nodes"])))
+        nodes = tuple(map(str, content["nodes"]))
+        return ForcedNote(generation=int(content["generation"]), nodes=nodes, own_index=int(content["own_index"]))
     except (OSError, ValueError, KeyError, TypeError):
         return None
 

@@ -223,7 +223,8 @@ def force_quorum(
         term=stored.term,
         index=stored.entry,
     )
-    log.warning("quorum.forcing", nodes=", ".join(config.node_name(node) for node in listed), entry=stored.index)
+    nodes = ", ".join(config.node_name(node) for node in listed)
+    log.warning("quorum.forcing", message=f"Quorum is being forced on {nodes}.", nodes=nodes, entry=stored.index)
     others = ", ".join(config.node_name(node) for node in listed if node != own.node)
     if others:
         on_wait(f"Quorum is forced as soon as the service has been started with the same list on {others}.")
@@ -325,7 +326,8 @@ class ForceQuorumNegotiation:
         """Take part in the new log, and leave the service a note for the event history."""
         generation = codec.decode_config(snapshot.image).quorum.generation
         nodes = tuple(map(self._name, self._forcing.own.listed))
-        write_note(self._node_config, ForcedNote(generation=generation, nodes=nodes))
+        own_index = snapshot.applied if snapshot.applied == self._stored.index + RESET_INDEX_JUMP else 0
+        write_note(self._node_config, ForcedNote(generation=generation, nodes=nodes, own_index=own_index))
         return _begin(self._node_config, self._bootstrap, snapshot)
 
     def _negotiate(self, streams: StreamTransport) -> Bootstrap:

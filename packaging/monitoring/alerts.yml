@@ -18,6 +18,16 @@ groups:
           summary: Group {{ $labels.group }} of {{ $labels.cluster }} should be online but is not
           description: "'cluster explain {{ $labels.group }}' shows why."
 
+      - alert: ClussvcGroupNotServing
+        expr: |
+          max by (cluster, group) (clussvc_group_health{health="failed"} and on (cluster, instance) clussvc_quorate == 1) == 1
+            and max by (cluster, group) (clussvc_group_online) == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: Group {{ $labels.group }} of {{ $labels.cluster }} runs but does not serve its clients
+          description: "'cluster explain {{ $labels.group }}' shows why."
+
       - alert: ClussvcNoQuorum
         expr: max by (cluster) (clussvc_quorate) == 0
         for: 30s

@@ -116,6 +116,9 @@ class InsightHandler(Handler):
         result = _explained(tag_of(type(target)).lower() if target else "cluster", parts)
         if problems:
             result["problems"] = problem_rows(problems)
+        is_outage = about == "outage" or (at_ms and not about)
+        if is_outage and isinstance(target, Group | Resource | Node):
+            result["outages"] = [*map(encoded, self._evidence.outages_of(target, at_ms))]
         notes = list(self._namesakes(name, result["kind"])) if target and not kind else []
         return {**result, "notes": notes} if notes else result
 

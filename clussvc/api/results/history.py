@@ -98,6 +98,7 @@ class Explained(TypedDict):
     notes: NotRequired[list[str]]
     actions: NotRequired[dict[str, Encoded[Action]]]
     problems: NotRequired[list[Encoded[Problem]]]
+    outages: NotRequired[list[Encoded[TimelineRow]]]
 
 
 class ShutdownCheck(TypedDict):

@@ -250,11 +250,6 @@ class SqliteConfigStore:
         with self.reading() as connection:
             return outage_table.read(connection, query)
 
-    def open_gap(self, after: int, until: int, until_ms: int) -> None:
-        """Record that the outage table lacks these log entries. Raises ClusterError as ``save`` does."""
-        with self.writing() as connection:
-            outage_table.open_gap(connection, after, until, until_ms)
-
     def fill_gap(self, gap: TableGap, part: OutageTable) -> None:
         """Replace a gap in the outage table by another node's rows. Raises ClusterError as ``save`` does."""
         with self.writing() as connection:

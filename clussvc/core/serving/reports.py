@@ -120,7 +120,6 @@ class ServingReports:
                 queue.add(replace(gap, ended=ended, certain=False))
         for began, ended in silences:
             for gap in self._gaps_of_node(config, groups, OwnerHeardNobody(node=context.name), began):
-                # One peer may have been cut off while the others were down.
                 queue.add(replace(gap, ended=ended, certain=False))
         self.isolation.step()
         if self._problems or queue.open or self.isolation.since:

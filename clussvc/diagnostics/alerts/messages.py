@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum, unique
 from typing import Final
@@ -92,7 +92,10 @@ def firing(
     root, *others = problems.values()
     stopped = (problem for problem in others if problem.health in (Health.FAILED, Health.UNKNOWN))
     down = [*dict.fromkeys(problem.group for problem in stopped if problem.group not in ("", root.group))]
-    effects = [*_moves(events)]
+    failed = {problem.group for problem in problems.values() if problem.health is Health.FAILED}
+    effects = [*_effects(events, failed)]
+    if root.group in failed and root.kind == "resource" and root.code == "resource-failed":
+        down.insert(0, root.group)
     if down:
         effects.append(facts.GroupsNotOnline(groups=tuple(down[:NAMED_MAX]), total=len(down)))
     cause = incident.summary
@@ -121,7 +124,7 @@ def occurred(config: Config, incident: str, events: Sequence[HistoryEntry], at_m
     return Alert(
         incident=incident,
         state=AlertStage.OCCURRED,
-        subject=facts.AlertOccurred(cause=_root_event(config, events), effects=_moves(events)),
+        subject=facts.AlertOccurred(cause=_root_event(config, events), effects=_effects(events)),
         severity=_severity(events),
         began_ms=min(entry.at_ms for entry in events),
         at_ms=at_ms,
@@ -152,7 +155,7 @@ def _root_event(config: Config, events: Sequence[HistoryEntry]) -> str:
     roots = (record for name in _ROOT_EVENTS for record in records if record.name == name)
     record = next(roots, None) or max(records, key=lambda record: record.severity is Severity.ERROR)
     if record.name in ("cluster.outage", "node.outage"):
-        return facts.WasOutOfService(name=record.object)
+        return facts.WasOutOfService(name=record.object, because=record.because, node=record.node)
     if record.name != "resource.failed":
         return _one_line(record.message)
     resource = config.resource_named(record.object)
@@ -161,12 +164,19 @@ def _root_event(config: Config, events: Sequence[HistoryEntry]) -> str:
     return facts.ResourceHadFailed(resource=record.object, node=record.node, was_restarted=runs_there and is_online)
 
 
-def _moves(events: Sequence[HistoryEntry]) -> tuple[str, ...]:
-    owners = {entry.record.object: entry.record.node for entry in events if entry.record.name == "group.moved"}
-    if not owners:
-        return ()
-    nodes = tuple(sorted(set(owners.values())))
-    return (facts.GroupsMoved(groups=tuple(owners)[:NAMED_MAX], total=len(owners), nodes=nodes),)
+def _effects(events: Sequence[HistoryEntry], failed: Container[str] = ()) -> tuple[str, ...]:
+    """Return the moves and the overlaps. The move of a group that has failed again would read like a recovery."""
+    records = [entry.record for entry in events]
+    moves = (record for record in records if record.name == "group.moved" and record.object not in failed)
+    owners = {record.object: record.node for record in moves}
+    overlaps = tuple(dict.fromkeys(record.object for record in records if record.name == "group.overlap"))
+    effects: list[str] = []
+    if owners:
+        nodes = tuple(sorted(set(owners.values())))
+        effects.append(facts.GroupsMoved(groups=tuple(owners)[:NAMED_MAX], total=len(owners), nodes=nodes))
+    if overlaps:
+        effects.append(facts.GroupsOverlapped(groups=overlaps[:NAMED_MAX], total=len(overlaps)))
+    return tuple(effects)
 
 
 def _severity(events: Sequence[HistoryEntry]) -> Severity:

@@ -33,6 +33,8 @@ HOLD_MS: Final = 20_000
 CLEAR_MS: Final = 10_000
 PATIENCE_MS: Final = 15 * 60_000
 """The wait of transitions and of expected side effects, and the pause between alerts on something that flaps."""
+OUTAGE_PATIENCE_MS: Final = 60_000
+"""The wait of an expected side effect that keeps a group from serving."""
 FLAP_PERIOD_MS: Final = 3_600_000
 FLAPS_MAX: Final = 2
 """Within FLAP_PERIOD_MS, this many alerts on the same thing are sent and cleared without a pause."""
@@ -339,11 +341,12 @@ def _key_of(record: Record) -> AlertKey:
 
 def _wait_ms(config: Config, pending: _Pending) -> int:
     problem = pending.problem
-    if policy.is_transition(problem) or (pending.is_expected and problem.code in policy.SIDE_EFFECTS):
+    is_expected = pending.is_expected and problem.code in policy.SIDE_EFFECTS
+    if policy.is_transition(problem) or (is_expected and problem.health is not Health.FAILED):
         return PATIENCE_MS
     if problem.code in policy.CHECK_RESULTS:
         return CHECK_WAIT_MS + policy.check_interval_ms(config, problem)
-    return WAIT_MS
+    return OUTAGE_PATIENCE_MS if is_expected else WAIT_MS
 
 
 def _explains(incident: _Incident, problem: Problem, seen: Observation) -> bool:

@@ -44,7 +44,8 @@ _STRANDED_CODES: Final = (
 class AlertWatch:
     """Decides what this node sends. It assesses the cluster only as the coordinator, or while there is none."""
 
-    def __init__(self, node: int, redact: Redact, now_ms: int) -> None:
+    def __init__(self, node: int, redact: Redact, now_ms: int, own: AlertState | None = None) -> None:
+        """``own`` is the last ``own_state`` of the previous service process."""
         self._node = node
         self._redact = redact
         self._changes = OwnChanges()
@@ -54,7 +55,7 @@ class AlertWatch:
         self._was_coordinating = False
         self._assessed: tuple[int, int] = (0, 0)
         """The log index and the time of the last assessment."""
-        self._of_node = Tracker(AlertState(), node, self._changes, redact, now_ms)
+        self._of_node = Tracker(own or AlertState(), node, self._changes, redact, now_ms)
         self._stranded_ms: int | None = None
         self._has_been_member = False
         self._leaves_it_to_peer = False
@@ -63,6 +64,11 @@ class AlertWatch:
     def state(self) -> AlertState | None:
         """What the log should say about the cluster's incidents; None if that is up to another node."""
         return self._of_cluster.state if self._of_cluster is not None and self._was_coordinating else None
+
+    @property
+    def own_state(self) -> AlertState:
+        """The incidents that this node has sent without the cluster. Their remedy may be to restart the service."""
+        return self._of_node.state
 
     def add_event(self, config: Config, entry: HistoryEntry, now_ms: int) -> None:
         """Take account of an event of the history, or of a local one, whose cursor is 0."""

@@ -81,19 +81,22 @@ def describe_cluster_outage(account: Account) -> str:
 
 
 def describe_outage(account: Account, now_ms: int, suspension: Record | None = None) -> Iterator[str]:
-    """Describe the cause of a group's outage, where the group moved, and the downtime."""
+    """Describe the downtime of a group's outage, its cause, and where the group moved."""
     name, outage = account.name, account.outage
-    yield from describe_cause(outage)
     if isinstance(outage.cause, OutOfServiceNow):
         duration = format_duration(now_ms - outage.began_ms)
         unless = f"unless nodes that {outage.node} cannot reach have taken it over"
         yield f"{name} has been down for {duration} so far, {unless}."
+        yield from describe_cause(outage)
         return
+    length, *doubts = _describe_downtime(account, now_ms)
+    yield length
+    yield from describe_cause(outage)
+    yield from doubts
     if suspension is not None and suspension.name == "group.resumed":
         yield f"{name} was not restarted and has not moved."
     elif not isinstance(outage.cause, causes.FarmRefused | causes.DeletedInService):
         yield from _describe_moves(account)
-    yield from _describe_downtime(account, now_ms)
     yield from _describe_setbacks(account)
     yield from _describe_errors(account)
     if suspension is not None:

@@ -15,6 +15,7 @@ from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.conditions import NOT_READY, Condition
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT
 from clussvc.model.suggestions import advice
+from clussvc.state.result import instance_label
 
 _COMMITS_BLOCKED: Final = "commits-blocked"
 _EXPLANATIONS: Final = (NOT_READY, CANNOT_COMMIT, _COMMITS_BLOCKED, Condition.LOADING.code)
@@ -34,8 +35,13 @@ def with_serving_problems(config: Config, problems: Iterable[Problem]) -> list[P
         if warning is None:
             result.append(outage)
         else:
-            result[result.index(warning)] = replace(warning, health=outage.health, summary=outage.summary)
+            result[result.index(warning)] = _as_outage(warning, outage)
     return result
+
+
+def _as_outage(warning: Problem, outage: Problem) -> Problem:
+    """A warning about commits names its remedy, and one about readiness adds nothing."""
+    return outage if warning.code == NOT_READY else replace(warning, health=outage.health, summary=outage.summary)
 
 
 def _explains(warning: Problem, outage: Problem) -> bool:
@@ -47,6 +53,11 @@ def _problem(config: Config, group: Group, cause: str) -> Problem:
     resource = config.resource_named(report.resource) if report else None
     problem = of_group(config, group) if resource is None else of_resource(config, resource)
     remedy = "The group recovers when the cause ends." if report else "Check the node's network, and the witness."
+    step = advice(f"{remedy} For details:", "explain", name=group.name)
+    if resource is not None and CheckFails.occurs_in(cause):
+        step = advice(
+            "Check the program's output, and the services that it needs:", "resource logs", resource=resource.name
+        )
     siblings = config.instances_of(group.instance_of) if group.instance_of is not None else ()
     has_substitute = any(_serves(config, sibling) for sibling in siblings)
     outage = problem(
@@ -54,9 +65,9 @@ def _problem(config: Config, group: Group, cause: str) -> Problem:
         health=Health.DEGRADED if has_substitute else Health.FAILED,
         area="groups",
         group=config.groups[group.instance_of or group.id].name,
-        summary=f"{group.name} does not serve its clients",
-        cause=cause,
-        next_step=advice(f"{remedy} For details:", "explain", name=group.name),
+        summary=f"{instance_label(config, group)} does not serve its clients",
+        cause=report.problem if report and CheckFails.occurs_in(cause) else cause,
+        next_step=step,
     )
     if CheckFails.occurs_in(cause):
         return replace(outage, code=NOT_READY)

@@ -510,7 +510,8 @@ def quorum_outlook(config: Config) -> tuple[bool, str]:
     voters = config.voters
     present = [node for node in config.nodes.values() if node.up and node.id in voters]
     needed = votes_needed(len(voters))
-    votes = f"{len(present)} of {len(voters)} voters would be up, {needed} {'is' if needed == 1 else 'are'} needed"
+    remaining = f"{len(present)} of {len(voters)} voters" if present else "no voter"
+    votes = f"{remaining} would be up, {needed} {'is' if needed == 1 else 'are'} needed"
     if is_majority([node.id for node in present], voters):
         return True, f"{votes}: the cluster keeps quorum."
     if config.witness_open and 2 * len(present) == len(voters) and present:

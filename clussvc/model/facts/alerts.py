@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.fact import Fact, Text
 from clussvc.model.user_input.phrases import abbreviated, joined
 
 
@@ -59,9 +59,25 @@ class WasOutOfService(Fact, code="alert-out-of-service"):
     """A node or the whole cluster was out of service, and has returned."""
 
     name: str
+    because: Text = ""
+    """What the node that has reported it knows about itself."""
+    node: str = ""
 
     def wording(self) -> str:
-        return f"{self.name} was out of service"
+        if not self.because:
+            return f"{self.name} was out of service"
+        source = "" if self.node == self.name else f"{self.node} reports that "
+        return f"{self.name} was out of service ({source}{self.because})"
+
+
+class GroupsOverlapped(Fact, code="alert-groups-overlapped"):
+    """Groups may have run on two nodes at once in an incident. Only the first of them are named."""
+
+    groups: tuple[str, ...]
+    total: int
+
+    def wording(self) -> str:
+        return f"{abbreviated(self.groups, len(self.groups), self.total)} may have run on two nodes at once"
 
 
 class ResourceHadFailed(Fact, code="alert-resource-failed"):

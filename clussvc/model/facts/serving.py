@@ -61,7 +61,7 @@ class OwnerHeardNobody(Fact, code="owner-heard-nobody"):
     node: str
 
     def wording(self) -> str:
-        return f"{self.node} was cut off from all other nodes"
+        return f"{self.node} received no heartbeat from any other node"
 
 
 class OwnerCutOff(Fact, code="owner-cut-off"):

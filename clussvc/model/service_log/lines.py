@@ -63,6 +63,8 @@ def format_time(at_ms: int) -> str:
 def format_duration(ms: int) -> str:
     """Format a duration for use in a sentence."""
     for unit, size_ms in (("days", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
-        if ms >= 2 * size_ms:
+        if ms >= 10 * size_ms:
             return f"{ms // size_ms} {unit}"
+        if ms >= 2 * size_ms:
+            return f"{10 * ms // size_ms / 10:g} {unit}"
     return f"{max(ms, 0) / 1000:.1f} s"

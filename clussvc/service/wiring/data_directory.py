@@ -13,6 +13,7 @@ from clussvc.service.hot_restart import Handover
 from clussvc.service.runtime import die
 from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.setup.bootstrap import Bootstrap, next_boot, read_initial_snapshot
+from clussvc.setup.forced_note import read_note
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import RollbackDetector
 from clussvc.system.syscalls import wall_ms
@@ -27,16 +28,18 @@ class DataDirectory:
         self.database = SqliteConfigStore(file.database)
         stored = self.database.load()
         self.history_conversion = HistoryConversion(self.database, stored, wall_ms())
-        saved_index = stored[0] if stored else 0
+        self.recorded_index = _recorded_index(file, bootstrap, stored)
+        """The history is complete up to this log index, except for the gaps that it knows of."""
+        own = stored[1].nodes.get(NodeId(file.node_id)) if stored else None
+        self.admitted_boot = own.boot if own else None
+        """The last start of the service that joined the cluster, under whichever quorum."""
         self.rollback = RollbackDetector(file)
         self.watch = DataDirWatch(file.data / "lock", self._handle_loss)
-        self.boot = self._next_boot(stored) if handover is None else self._continued_boot(stored, handover)
+        self.boot = self._next_boot() if handover is None else self._continued_boot(stored, handover)
         if stored is None or stored[1].quorum.generation != bootstrap.quorum.generation:
             # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
             # not use it.
             stored = read_initial_snapshot(file, bootstrap.quorum)
-            if stored is not None and stored[0] > saved_index:
-                self.database.open_gap(saved_index, stored[0], wall_ms())
         if stored is not None and stored[1].level < FACTS_LEVEL:
             stored = stored[0], as_of_level_4(stored[1])
         self.stored = stored
@@ -50,9 +53,8 @@ class DataDirectory:
         self.database.close()
         self.rollback.close()
 
-    def _next_boot(self, stored: tuple[int, Config] | None) -> int:
-        own = stored[1].nodes.get(NodeId(self._node_config.node_id)) if stored else None
-        return next_boot(self._node_config, own.boot if own else 0, has_forgotten=bool(self.rollback.reverted_reason))
+    def _next_boot(self) -> int:
+        return next_boot(self._node_config, self.admitted_boot or 0, has_forgotten=bool(self.rollback.reverted_reason))
 
     def _continued_boot(self, stored: tuple[int, Config] | None, handover: Handover) -> int:
         stored_index = stored[0] if stored else None
@@ -69,3 +71,10 @@ class DataDirectory:
             f"the data directory {self._node_config.data} was deleted or replaced while the service was running, so "
             "this node's writes are no longer durable"
         )
+
+
+def _recorded_index(file: NodeConfig, bootstrap: Bootstrap, stored: tuple[int, Config] | None) -> int:
+    """A log that was forced from this node's own state skips indexes that never had entries."""
+    note = read_note(file)
+    is_forced = note is not None and note.generation == bootstrap.quorum.generation
+    return max(stored[0] if stored else 0, note.own_index if note and is_forced else 0)

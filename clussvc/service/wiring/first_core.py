@@ -32,10 +32,9 @@ def make_core(
 ) -> NodeCore:
     """Return the core of this boot. ``resumes`` is true after an in-place restart. Blocks on the disk."""
     index, config = data.stored or (0, None)
-    own = config.nodes.get(NodeId(file.node_id)) if config else None
     outage = None
-    if own is not None and not (resumes or data.rollback.reverted_reason):
-        outage = earlier_outage(file.run, clock, admitted_boot=own.boot, machine_up_ms=machine_up_ms())
+    if data.admitted_boot is not None and not (resumes or data.rollback.reverted_reason):
+        outage = earlier_outage(file.run, clock, admitted_boot=data.admitted_boot, machine_up_ms=machine_up_ms())
     return NodeCore(
         node=NodeId(file.node_id),
         boot=data.boot,

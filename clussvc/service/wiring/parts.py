@@ -124,8 +124,11 @@ class Parts:
             store=self.data.database,
             log_record=lambda entry: self.records.log_entry(entry),
             take_heartbeats=lambda: self.heartbeats.receive(),
+            recorded_index=self.data.recorded_index,
         )
-        self.records: Records = Records(self.runtime, self._flags, self.health_probe, lambda: self.backend.view())
+        self.records: Records = Records(
+            self.runtime, self._flags, self.health_probe, lambda: self.backend.view(), file.run
+        )
         self.forced_quorum = ForcedQuorumRecorder(file, self.runtime)
 
     def _open_backend(self, bootstrap: Bootstrap) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 
 from clussvc.core.actions import (
     LogRecord,
@@ -24,13 +25,18 @@ class Records:
     """Routes the records of the replicated log and those of this node."""
 
     def __init__(
-        self, runtime: Runtime, flags: StartFlags, health_probe: HealthProber, full_view: Callable[[], LiveView]
+        self,
+        runtime: Runtime,
+        flags: StartFlags,
+        health_probe: HealthProber,
+        full_view: Callable[[], LiveView],
+        run: Path,
     ) -> None:
         self._runtime = runtime
         self._flags = flags
         self._health_probe = health_probe
         self.notifier = Notifier(self.report_problem)
-        self.alerts = AlertWorker(runtime, self.notifier, full_view)
+        self.alerts = AlertWorker(runtime, self.notifier, full_view, run)
 
     def log_entry(self, entry: HistoryEntry) -> None:
         """Log a record of the replicated log. Every node sees it, so only the coordinator is its sender."""

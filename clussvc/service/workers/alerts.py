@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import json
 import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from pathlib import Path
 from typing import Final
 
 import structlog
@@ -13,6 +16,7 @@ import structlog
 from clussvc.diagnostics.alerts.messages import AlertStage
 from clussvc.diagnostics.alerts.watch import AlertWatch
 from clussvc.model.config import Config
+from clussvc.model.errors import ClusterError
 from clussvc.model.outages.open_incidents import ALERT_STATE_LEVEL, AlertState
 from clussvc.model.records import HistoryEntry
 from clussvc.model.user_input.notification import alert_mode
@@ -20,6 +24,8 @@ from clussvc.model.view import LiveView
 from clussvc.service.runtime import Runtime
 from clussvc.service.workers.notifications import HOOKS, Notifier
 from clussvc.state.updates import SetAlertState
+from clussvc.system import codec
+from clussvc.system.files import write_atomically
 
 STEP_S: Final = 1.0
 STEP_S_MAX: Final = 5.0
@@ -36,7 +42,9 @@ log = structlog.get_logger()
 class AlertWorker:
     """The alerts of one node. The core thread calls its methods, none of which blocks."""
 
-    def __init__(self, runtime: Runtime, notifier: Notifier, full_view: Callable[[], LiveView]) -> None:
+    def __init__(self, runtime: Runtime, notifier: Notifier, full_view: Callable[[], LiveView], run: Path) -> None:
+        self._own_path = run / "alerts.json"
+        self._own_saved = AlertState()
         self._runtime = runtime
         self._notifier = notifier
         self._full_view = full_view
@@ -70,7 +78,10 @@ class AlertWorker:
 
     def _run(self, stopping: threading.Event) -> None:
         runtime = self._runtime
-        watch = AlertWatch(runtime.node_id(), lambda text: runtime.redactor().redact(text), runtime.clock.now_ms())
+        with contextlib.suppress(OSError, ValueError, ClusterError):  # It is missing unless an incident is open.
+            self._own_saved = codec.from_plain(AlertState, json.loads(self._own_path.read_bytes()))
+        now_ms = runtime.clock.now_ms()
+        watch = AlertWatch(runtime.node_id(), lambda text: runtime.redactor().redact(text), now_ms, self._own_saved)
         pause_s = STEP_S
         has_failed = False
         while not stopping.wait(pause_s):
@@ -99,6 +110,14 @@ class AlertWorker:
         if alerts:
             self._notifier.wait_attempted(ATTEMPT_WAIT_S)
         self._save(config, watch.state)
+        self._save_own(watch.own_state)
+
+    def _save_own(self, state: AlertState) -> None:
+        """Keep this node's own incidents for the next process. Their cause may be that the disk cannot be written."""
+        if state.incidents != self._own_saved.incidents:
+            with contextlib.suppress(ClusterError):
+                write_atomically(self._own_path, json.dumps(codec.to_plain(state)).encode(), mode=0o600)
+                self._own_saved = state
 
     def _save(self, config: Config, state: AlertState | None) -> None:
         """Replicate the state. A failure is retried at the next step, and never delays an alert for long."""

@@ -106,7 +106,9 @@ def test_a_cut_within_the_lease_lies_within_its_bounds(world, paused):
     (gap,) = (gap for gap in gaps(world) if gap.group == group)
     shortest_ms, longest_ms = lengths_ms(gap)
     assert OwnerHeardNobody.occurs_in(gap.cause)
-    assert shortest_ms <= 1_000 <= longest_ms <= shortest_ms + 2 * VM.heartbeat_interval_ms
+    assert shortest_ms <= 1_000 <= longest_ms <= 1_000 + 2 * VM.heartbeat_interval_ms
+    estimate_ms = gap.began_ago_ms - gap.ended_ago_ms
+    assert estimate_ms == pytest.approx(500 if paused else 1_000, abs=VM.heartbeat_interval_ms)
 
 
 def test_a_cut_or_a_pause_of_other_nodes_is_no_downtime(world):

@@ -25,12 +25,15 @@ from clussvc.diagnostics.history.outages import (
     shown_name,
     with_own_outage,
 )
+from clussvc.diagnostics.history.timeline import timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.facts.nodes.down import AnnouncedStop, Excluded
 from clussvc.model.facts.nodes.releasing import QuorumLoss
 from clussvc.model.facts.outages import NodeLost
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
+from clussvc.model.outages.availability import TimelineRow
 from clussvc.model.outages.outage import Outage
 from clussvc.model.outages.table import OutageQuery, OutageRow, OutageTable
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, Selection
@@ -156,6 +159,15 @@ class EvidenceCollector:
             return max(table.rows, key=lambda row: end_of(row.outage, _NEVER_MS), default=None), table
         table = self._table(OutageQuery(subjects=(subject,), since_ms=at_ms, until_ms=at_ms + NEAR_MS, limit=PAGE))
         return min(table.rows, key=lambda row: row.outage.began_ms, default=None), table
+
+    def outages_of(self, target: Group | Resource | Node, at_ms: int) -> list[TimelineRow]:
+        """Return the outage around that time, or for 0 the last one. A parallel group has one for each instance."""
+        config, subjects = self._access.config(), [str(target.id)]
+        if not isinstance(target, Node):
+            group = target.id if isinstance(target, Group) else target.group
+            subjects = [group, *(instance.id for instance in config.instances_of(group))]
+        rows = (self._chosen(subject, at_ms)[0] for subject in subjects)
+        return timeline_rows(config, filter(None, rows), self._now_ms)
 
     def _surroundings(self, outage: Outage) -> list[OutageRow]:
         """Return the outages of the cluster and of its nodes during an outage."""

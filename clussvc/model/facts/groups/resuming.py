@@ -93,7 +93,7 @@ class ReleasedLate(Fact, code="overlap-released-late"):
     """The node released a group after its lease and its release budget had passed."""
 
     def wording(self) -> str:
-        return "the node did not release its resources within the release budget"
+        return "the node took too long to stop its resources after it had lost its lease"
 
 
 class DeclaredDownInLease(Fact, code="overlap-declared-down"):

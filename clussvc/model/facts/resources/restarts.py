@@ -38,7 +38,7 @@ class FailoverRequested(NoRestartsLeft, code="failover-requested"):
     """The failed resource has no restarts left, so its owner asks for a failover of the group."""
 
     def wording(self) -> str:
-        return f"the group should fail over {self._after_restarts()}"
+        return f"a failover of the group is requested {self._after_restarts()}"
 
 
 class GroupStays(NoRestartsLeft, code="group-stays"):
@@ -101,7 +101,7 @@ class CheckFailsOver(Fact, code="check-fails-over"):
     is_replaced: bool = False
 
     def wording(self) -> str:
-        return _REPLACED if self.is_replaced else "the group should fail over"
+        return _REPLACED if self.is_replaced else "a failover of the group is requested"
 
 
 class RestartsExhausted(Fact, code="restarts-exhausted"):

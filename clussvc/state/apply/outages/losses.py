@@ -164,12 +164,22 @@ def _narrowed(
         # A disk that fails keeps an old sign of life, which therefore proves only that the node had served until then.
         return replace(outage, earliest_ms=min(max(outage.earliest_ms, from_ms), outage.began_ms))
     latest_ms = min(outage.latest_ms, max(until_ms, served_from_ms))
-    is_dated = _is_measured(observed) or (Silence.occurs_in(observed) and outage.began_ms >= from_ms)
+    is_dated = _is_measured(observed) or (bool(observed) and outage.began_ms >= from_ms)
     is_known = is_dated and outage.began_ms < until_ms
-    began_ms = outage.began_ms if is_known else min(max(report.began_ms, served_from_ms), latest_ms)
+    began_ms = outage.began_ms if is_known else _likely_start_ms(outage, report, served_from_ms, latest_ms)
     earliest_ms = min(max(outage.earliest_ms, from_ms) if outage.earliest_ms <= report.began_ms else from_ms, began_ms)
     planned = report.planned and not observed
     return replace(outage, earliest_ms=earliest_ms, began_ms=began_ms, latest_ms=latest_ms, planned=planned)
+
+
+def _likely_start_ms(outage: Outage, report: ReportNodeOutage, served_from_ms: int, latest_ms: int) -> int:
+    """A crash is equally likely at any time between two signs of life. A measured start is taken as it is."""
+    from_ms = min(max(report.began_ms, served_from_ms), latest_ms)
+    if not _is_estimate(report):
+        return from_ms
+    until_ms = min(report.began_ms + report.uncertainty_ms, latest_ms)
+    from_ms = max(from_ms, min(outage.earliest_ms, until_ms))
+    return max(from_ms, (from_ms + until_ms) // 2)
 
 
 def _with_narrowed_setback(recording: Recording, outage: Outage, report: ReportNodeOutage, node: str) -> Outage:

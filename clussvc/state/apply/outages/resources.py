@@ -10,6 +10,7 @@ from typing import Final
 from clussvc.model.facts.outages import ResourceLost, StoppedToMove, StoppedToRestart
 from clussvc.model.facts.resources.causes import ForcedFailure, MonitorFailed, ProcessEnded, ServerExited
 from clussvc.model.facts.resources.details import RestartDue, StartFailed, StaysFailed
+from clussvc.model.facts.serving import ResourceNotServing
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.levels import FACTS_LEVEL
@@ -283,6 +284,8 @@ class ResourceOutages:
             editor.abandon_start(max(self._confirmed_ms, editor.track.wanted_ms), outage.earliest_ms)
         self._recording.enter_service(self._group, outage.earliest_ms)
         if (known := editor.open) is not None:
+            if isinstance(known.cause, ResourceNotServing):  # The owner has reported since then.
+                outage = intervals.not_before(outage, known.earliest_ms)
             if self._was_starting():
                 editor.doubt(self._confirmed_ms, outage.latest_ms)
             editor.outages[-1] = replace(editor.outages[-1], setback=known.setback if known.failed_ms else loss.cause)

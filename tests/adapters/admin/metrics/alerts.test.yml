@@ -258,3 +258,20 @@ tests:
             exp_annotations:
               summary: Disk D of C has less than 10 % free
               description: Free space, or enlarge the disk.
+
+  - name: a group that runs without serving pages, and one that is not online pages only once
+    interval: 30s
+    input_series:
+      - {series: 'clussvc_quorate{cluster="C", instance="a"}', values: '1x40'}
+      - {series: 'clussvc_group_health{cluster="C", group="SHOP", health="failed", instance="a"}', values: '1x40'}
+      - {series: 'clussvc_group_online{cluster="C", group="SHOP", instance="a"}', values: '1x40'}
+      - {series: 'clussvc_group_health{cluster="C", group="DOWN", health="failed", instance="a"}', values: '1x40'}
+      - {series: 'clussvc_group_online{cluster="C", group="DOWN", instance="a"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ClussvcGroupNotServing
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SHOP, severity: page}
+            exp_annotations:
+              summary: Group SHOP of C runs but does not serve its clients
+              description: "'cluster explain SHOP' shows why."

@@ -93,6 +93,21 @@ def test_a_side_effect_of_a_change_alerts_only_if_it_lasts(sender):
     assert outline(sender.see(10, BEHIND)) == [("firing", "replication-degraded")]
 
 
+@pytest.mark.parametrize(("code", "limit_s"), [("server-not-ready", 20), ("commits-blocked", 65)])
+def test_an_outage_after_a_change_alerts_soon(sender, code, limit_s):
+    sender.event("resource.restarting", Severity.INFORMATION, author=Author(who="ann"))
+    outage = problem(code, health=Health.FAILED)
+    assert sender.see(10, outage) == []
+    assert outline(sender.see(limit_s - 10, outage)) == [("firing", code)]
+
+
+def test_a_group_that_fails_on_its_new_node_too_is_not_called_moved(sender):
+    moved = Record(name="group.moved", message="Text.", kind="group", object="DB", node="n2")
+    sender.tracker.add_event(HistoryEntry(cursor=1, at_ms=sender.now_ms, record=moved), sender.now_ms + 1_000)
+    (alert,) = sender.see(30, problem("resource-failed", health=Health.FAILED))
+    assert [effect.code for effect in alert.subject.effects] == ["alert-groups-not-online"]
+
+
 def test_a_single_failed_attempt_alerts_nobody(sender):
     assert sender.see(10, problem("server-not-ready")) + sender.see(60) == []
     assert outline(sender.see(30, problem("server-not-ready"))) == [("firing", "server-not-ready")]

@@ -134,7 +134,7 @@ def test_exhausted_restarts_cause_a_failover() -> None:
     answer = ask(ResourceFails(resource=APP))
 
     assert answer.steps == (
-        "Resource APP would fail on NODE1: the group should fail over after 3 restarts within 15 min.",
+        "Resource APP would fail on NODE1: a failover of the group is requested after 3 restarts within 15 min.",
         "Group SQL would move from NODE1 to NODE3: APP failed; NODE3 is the next preferred owner that can take it.",
     )
 

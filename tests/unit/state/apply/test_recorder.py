@@ -245,7 +245,7 @@ def test_a_node_that_returns_before_it_is_declared_down_is_dated_by_its_own_repo
     cluster.up(15)
     cluster.report_return(15, began_s=10, because=PowerLoss())
 
-    assert [(10, 15)] == [(began_s, latest_s) for _, began_s, latest_s, _ in cluster.times()]
+    assert [(12.5, 15)] == [(began_s, latest_s) for _, began_s, latest_s, _ in cluster.times()]
 
 
 def test_a_loss_that_is_noticed_after_the_group_was_taken_offline_counts_until_then(cluster):
