@@ -32,20 +32,20 @@ def record_gap(recording: Recording, report: ReportServing, gap: ServingGap) -> 
     """Record the beginning or the end of a gap, or a whole one."""
     config, at_ms = recording.after, recording.at_ms
     group, node = config.groups.get(gap.group), config.nodes.get(report.node)
-    if group is None or node is None:
+    if node is None or not recording.knows(gap.group):
         return
-    editor, key = recording.group(group), gap.key or code_of(gap.cause)
+    editor, key = recording.known_group(gap.group), gap.key or code_of(gap.cause)
     began_ago_ms = gap.earliest_ago_ms if gap.began_ago_ms is None else gap.began_ago_ms
     start_ms = at_ms - gap.earliest_ago_ms, at_ms - began_ago_ms, at_ms - max(0, gap.latest_ago_ms)
     outage = replace(editor.outage(gap.cause, node.name, start_ms, planned=gap.planned), certain=gap.certain)
-    is_owner = group.owned == node.id and node.incarnation == report.incarnation
+    is_owner = group is not None and group.owned == node.id and node.incarnation == report.incarnation
     if gap.ended_ago_ms is not None:
         ended_ms = at_ms - max(0, gap.ended_ago_ms)
         earliest_end_ms = at_ms - max(0, gap.ended_ago_ms, gap.earliest_end_ago_ms or 0)
         if is_owner:
             editor.restore(key, earliest_end_ms, ended_ms)
         editor.add(intervals.ended(outage, earliest_end_ms, ended_ms))
-    elif is_owner and wanted_resources(config, group.id):
+    elif group is not None and is_owner and wanted_resources(config, group.id):
         recording.enter_service(group, outage.began_ms)
         editor.impair(key, outage)
         causes = {**editor.track.reported, key: gap.cause}

@@ -92,7 +92,7 @@ def record_return(recording: Recording, report: ReportNodeOutage) -> None:
         recording.cluster = _cluster_outage(recording, report, name)
     editors = [recording.node(key) for key in after.nodes if key in recording.before.outages.nodes]
     for key, track in recording.before.outages.groups.items():
-        if any(map(_has_loss, track.outages)) and (key in after.groups or key in recording.deleted):
+        if any(map(_has_loss, track.outages)) and recording.knows(key):
             editors.append(recording.known_group(key))
     for editor in editors:
         for position, outage in enumerate(editor.outages):

@@ -175,8 +175,11 @@ def _record_report(recording: Recording, update: Update) -> None:
         losses.record_return(recording, update)
     elif isinstance(update, (ReportStates, ReportStops)) and update.node in recording.after.nodes:
         _record_confirmation(recording, update)
-        for failure in update.failures if isinstance(update, ReportStates) else ():
+    if isinstance(update, ReportStates):
+        for failure in update.failures:
             retired.record_failure(recording, update.node, failure)
+        for run in update.runs:
+            retired.record_run(recording, run)
 
 
 def _record_confirmation(recording: Recording, report: ReportStates | ReportStops) -> None:

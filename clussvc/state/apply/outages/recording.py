@@ -77,6 +77,10 @@ class Recording:
                 self._derive_group(group, blank)
         return self.groups[group.id]
 
+    def knows(self, key: GroupId) -> bool:
+        """Return whether the group exists, or has been deleted so recently that the ledger still has its track."""
+        return key in self.after.groups or key in self.deleted
+
     def known_group(self, key: GroupId) -> TrackEditor:
         """Return the track of a group that the ledger has, although the group may have been deleted."""
         if key in self.after.groups:

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.facts.outages import ResourceLost, StoppedToMove, StoppedToRestart
 from clussvc.model.facts.resources.causes import ForcedFailure, MonitorFailed, ProcessEnded, ServerExited
-from clussvc.model.facts.resources.details import RestartDue, StartFailed, StaysFailed
+from clussvc.model.facts.resources.details import StartFailed, StaysFailed
 from clussvc.model.facts.serving import ResourceNotServing
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId, ResourceId
@@ -19,7 +19,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.outage import Outage
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.state.apply.outages import intervals, losses
+from clussvc.state.apply.outages import intervals, losses, starts
 from clussvc.state.apply.outages.recording import STOPPED, Recording, is_up, wanted_resources
 from clussvc.state.constraints.dependencies import instances_or_self, named
 from clussvc.state.resources.known_types import type_of
@@ -130,12 +130,7 @@ class ResourceOutages:
     # --- what the owner has not confirmed ---------------------------------------------------------------------------
 
     def _was_starting(self) -> bool:
-        """Return whether the owner may have completed a start since its last report."""
-        old = self._old
-        if old.released or old.waiting or old.halted:
-            return False
-        wanted = wanted_resources(self._recording.before, old.id)
-        return not all(map(is_up, wanted)) and not any(StaysFailed.occurs_in(resource.detail) for resource in wanted)
+        return starts.is_starting(self._recording.before, self._old)
 
     def _record_interrupted_start(self) -> None:
         """Allow for a start that succeeded just before it was called off, unless the owner will report that run."""
@@ -153,23 +148,11 @@ class ResourceOutages:
         has_all_runs = self._has_runs and (self._evidence.is_released or not has_left)
         if has_all_runs or not self._was_starting():
             return False
-        earlier = wanted_resources(self._recording.before, self._old.id)
-        is_waiting = any(RestartDue.occurs_in(resource.detail) for resource in earlier)
-        if has_left:
-            is_stopping = any(resource.state is ResourceState.OFFLINE_PENDING for resource in earlier)
-            knew_of_move = 0 < self._editor.track.requested_ms <= self._confirmed_ms
-            return not is_waiting and not (is_stopping and knew_of_move)
-        return any(self._is_called_off(resource, is_waiting=is_waiting) for resource in earlier)
-
-    def _is_called_off(self, earlier: Resource, *, is_waiting: bool) -> bool:
-        resource = self._recording.after.resources.get(earlier.id)
-        if earlier.state is ResourceState.ONLINE:
-            return False
-        if resource is None or not resource.persistent_state or resource.group != earlier.group:
-            return not is_waiting
-        if resource.state is ResourceState.OFFLINE and earlier.state is ResourceState.ONLINE_PENDING:
-            return not is_waiting
-        return resource.state is ResourceState.OFFLINE_PENDING and earlier.state is not resource.state
+        before, after = self._recording.before, self._recording.after
+        if not has_left:
+            return starts.is_called_off(before, after, self._old)
+        knew_of_move = 0 < self._editor.track.requested_ms <= self._confirmed_ms
+        return starts.may_have_run_before_leaving(before, self._old, knew_of_move=knew_of_move)
 
     # --- failures and runs ------------------------------------------------------------------------------------------
 
@@ -203,6 +186,7 @@ class ResourceOutages:
         self._editor.add_late(outage, map(self._time_ms, ages_ms))
 
     def _record_run(self, node: NodeId, run: GroupRun, began_ms: int) -> None:
+        """End the outage before a run. A row that cannot be split any more gets a doubt instead."""
         editor, ended_ms = self._editor, self._time_ms(run.ended_ago_ms or 0)
         if self._is_current(node, began_ms) and self._wanted and ended_ms > editor.track.wanted_ms:
             self._recording.enter_service(self._group, began_ms)
@@ -211,6 +195,7 @@ class ResourceOutages:
         editor.doubt(began_ms + _SAME_TIME_MS, ended_ms - _SAME_TIME_MS)
 
     def _record_end_of_run(self, node: NodeId, run: GroupRun, ended_ms: int) -> None:
+        """Begin the outage after a run, unless a failure or an earlier report has done so."""
         editor = self._editor
         if any(abs(outage.began_ms - ended_ms) <= _SAME_TIME_MS for outage in editor.outages) or not self._watched:
             return

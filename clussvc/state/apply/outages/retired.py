@@ -1,4 +1,4 @@
-"""Records the failures that are reported only after their group has ceased to need the resource."""
+"""Records what an owner reports only after a group has ceased to need a resource, or has been deleted."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
 from clussvc.model.outages.ledger import RETIREMENTS_MAX, RetiredResource
 from clussvc.state.apply.outages.recording import Recording, wanted_resources
-from clussvc.state.updates import ResourceFailure
+from clussvc.state.updates import GroupRun, ResourceFailure
 
 
 def note_retirements(recording: Recording) -> None:
@@ -31,7 +31,7 @@ def record_failure(recording: Recording, node: NodeId, failure: ResourceFailure)
     failed_ms = recording.at_ms - max(0, failure.ago_ms)
     if retired is None or failed_ms >= retired.retired_ms:
         return
-    if retired.group not in after.groups and retired.group not in recording.deleted:
+    if not recording.knows(retired.group):
         return
     watched = wanted_resources(after, retired.group) or after.resources_of(retired.group)
     if any(resource.id == failure.resource for resource in watched):
@@ -40,3 +40,11 @@ def record_failure(recording: Recording, node: NodeId, failure: ResourceFailure)
     cause = ResourceLost(resource=retired.name, node=name, detail=failure.detail)
     outage = editor.outage(cause, name, (failed_ms,) * 3)
     editor.add_late(replace(outage, certain=False), [retired.retired_ms])
+
+
+def record_run(recording: Recording, run: GroupRun) -> None:
+    """Put the outages of a deleted group in doubt for as long as it ran."""
+    if run.began_ago_ms is None or run.group in recording.after.groups or not recording.knows(run.group):
+        return
+    ended_ms = recording.at_ms - (run.ended_ago_ms or 0)
+    recording.known_group(run.group).doubt(recording.at_ms - run.began_ago_ms, ended_ms)

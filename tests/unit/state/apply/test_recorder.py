@@ -237,7 +237,7 @@ def test_a_blackout_is_narrowed_by_the_sign_of_life(cluster):
     assert [(1, 1_000, 1_000, None)] == cluster.times()
     cluster.report_return(1_000, began_s=400, because=PowerLoss(), whole_cluster=True)
 
-    assert [(399.5, 400, 405.8, None)] == cluster.times()
+    assert [(399.5, 402.5, 405.8, None)] == cluster.times()
     assert [(400, 400, 405, 1_000)] == cluster.times("")
 
 
@@ -386,6 +386,18 @@ def test_a_failure_that_is_reported_after_the_deletion_of_its_resource_counts(cl
     cluster.report(20, {}, failures=(failure(10),))
 
     assert [(10, 10, 12, 12)] == cluster.times()
+
+
+def test_a_gap_and_a_run_that_are_reported_after_the_deletion_of_their_group_count(cluster):
+    cluster.fail(10, SITE)
+    cluster.do(15, updates.OfflineGroup(group=WEB))
+    cluster.report(16, {SITE: OFFLINE})
+    cluster.do(17, updates.DeleteResource(resource=SITE), updates.DeleteGroup(group=WEB))
+    cluster.gap(20, OwnerPaused(node="NODE1"), 16, 14)
+    cluster.report(20, {}, runs=(run(8, 4),))
+
+    assert [(4, 4, 4, 6), (10, 10, 10, 15)] == cluster.times()
+    assert [(12, 15)] == cluster.doubts()
 
 
 def test_an_outage_becomes_certain_if_a_resource_stays_failed_after_a_forced_failure(cluster):
