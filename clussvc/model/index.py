@@ -138,7 +138,7 @@ def _reuse_index(objects: Mapping[Any, Any]) -> Index | None:
 
 def _indexed_alike(old: Named, new: Named) -> bool:
     indexed = _indexed_fields(type(new))
-    return indexed(old) == indexed(new)
+    return type(old) is type(new) and indexed(old) == indexed(new)
 
 
 @cache

@@ -67,8 +67,8 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
 def test_a_node_failure_has_the_same_time_for_the_node_and_for_its_group(cluster):
     cluster("group WEB /online:NODE2", *(f"group WEB /prop Description={each}" for each in range(8)))
     cluster.access.kill("NODE2", HeartbeatTimeout(node="NODE2", silent_ms=6_000))
-    of_group, of_node = (cluster(f"explain {name} /last").splitlines()[:2] for name in ("WEB", "NODE2"))
-    assert of_group == of_node
+    of_group, of_node = (cluster(f"explain {name} /last").splitlines() for name in ("WEB", "NODE2"))
+    assert of_group[1:3] == of_node[:2]
     assert re.fullmatch(r"NODE2 was declared down at .*, 6\.0 s after its last sign of life\.", of_node[1])
 
 

@@ -53,11 +53,8 @@ def _problem(config: Config, group: Group, cause: str) -> Problem:
     resource = config.resource_named(report.resource) if report else None
     problem = of_group(config, group) if resource is None else of_resource(config, resource)
     remedy = "The group recovers when the cause ends." if report else "Check the node's network, and the witness."
-    step = advice(f"{remedy} For details:", "explain", name=group.name)
-    if resource is not None and CheckFails.occurs_in(cause):
-        step = advice(
-            "Check the program's output, and the services that it needs:", "resource logs", resource=resource.name
-        )
+    if CheckFails.occurs_in(cause):
+        remedy = "Check the program's output, and the services that it needs."
     siblings = config.instances_of(group.instance_of) if group.instance_of is not None else ()
     has_substitute = any(_serves(config, sibling) for sibling in siblings)
     outage = problem(
@@ -67,7 +64,7 @@ def _problem(config: Config, group: Group, cause: str) -> Problem:
         group=config.groups[group.instance_of or group.id].name,
         summary=f"{instance_label(config, group)} does not serve its clients",
         cause=report.problem if report and CheckFails.occurs_in(cause) else cause,
-        next_step=step,
+        next_step=advice(f"{remedy} For details:", "explain", name=group.name),
     )
     if CheckFails.occurs_in(cause):
         return replace(outage, code=NOT_READY)

@@ -223,4 +223,4 @@ def test_half_of_the_voters_hold_quorum_with_an_open_witness() -> None:
 def test_one_needed_vote_is_singular() -> None:
     config = cluster(node(1), node(2, voter=False), group("SQL", 1))
 
-    assert ask(NodeDies(node=N1), config).quorum.startswith("0 of 1 voters would be up, 1 is needed")
+    assert ask(NodeDies(node=N1), config).quorum.startswith("no voter would be up, 1 is needed")

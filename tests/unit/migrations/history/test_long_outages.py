@@ -63,7 +63,7 @@ def test_every_move_and_every_lost_owner_is_named():
     second = (110, "node.down", "B", "B was silent for 2000 ms")
     outage = only_outage(history(CRASH, *moves, second, (112, "resource.online", "App", "", "C")))
     sentences = list(describe_outage(outage, 0))
-    assert sentences[1:3] == ["to B", "to C"]
+    assert sentences[2:4] == ["to B", "to C"]
     assert sentences[-1] == "The outage was prolonged by a failure: B went down (B was silent for 2000 ms)."
 
 

@@ -25,7 +25,7 @@ from tests.unit.migrations.history.events import (
 @pytest.mark.parametrize(
     ("events", "downtime"),
     [
-        ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "6 min"),
+        ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "6.6 min"),
         (BACK, "at least 1.0 s"),
         (
             [
