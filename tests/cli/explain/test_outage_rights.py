@@ -10,7 +10,8 @@ from clussvc.admin.visibility.token_access import TokenAccess
 from clussvc.model.facts.resources.causes import ProcessExited, WithOutput
 from clussvc.model.facts.texts import facts_of
 from clussvc.model.outages.table import OutageQuery
-from clussvc.state.updates import ReportStates, ResourceFailure
+from clussvc.model.states import ResourceState
+from clussvc.state.updates import ReportStates, ResourceFailure, ResourceStatus
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 from tests.cli.fake_access import START_MS
 
@@ -28,7 +29,9 @@ def access(cluster):
         detail = WithOutput(error=ProcessExited(pid=7, program="app", status=3), output=f"printed-by-{name}")
         failures = (ResourceFailure(resource=resource.id, detail=detail, count=1, ago_ms=500),)
         owner = cluster.access.config().groups[resource.group].owned
-        assert cluster.access.execute(ReportStates(node=owner, incarnation=1, lines=(), failures=failures)) is None
+        lines = (ResourceStatus(resource=resource.id, state=ResourceState.ONLINE),)
+        report = ReportStates(node=owner, incarnation=1, lines=lines, failures=failures, ages_ms={resource.id: 0})
+        assert cluster.access.execute(report) is None
     return cluster.access
 
 
