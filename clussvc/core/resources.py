@@ -404,6 +404,7 @@ class LocalResources:
         self.suspended.monitor_died(name, death.reason)
         if self._runs_groups(name):
             since_ms = self.serving.pauses.unobserved_since_ms(context.now_ms)
+            since_ms = min(since_ms, report.at_ms or since_ms)
             self.groups.monitor_died(name, death.reason, context.now_ms, since_ms)
             self.report_due = True
         message = f"{death.reason[0].upper()}{death.reason[1:]}; starting a new one."

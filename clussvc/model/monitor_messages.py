@@ -508,6 +508,8 @@ class MonitorDied:
     """The culprit is certain, because its entry point held the interpreter lock and nothing else could run."""
     running: tuple[ResourceId, ...] = ()
     """All resources whose entry points were running."""
+    at_ms: int = field(default=0, compare=False)
+    """When it exited, on the core's clock; 0 if unknown. It is reported after the processes that it left have ended."""
 
 
 MonitorReport = (

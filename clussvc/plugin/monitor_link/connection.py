@@ -476,6 +476,7 @@ class _MonitorProcess:
     def _reap(self) -> None:
         """Reap the exited process, read its remaining reports, and report its death."""
         status = self.process.wait()
+        exited_ms = steady_ms()
         while self._open:
             self._transfer(selectors.EVENT_READ)
             with contextlib.suppress(BlockingIOError):
@@ -497,11 +498,11 @@ class _MonitorProcess:
         os.close(self._lease_memory)
         os.close(self._wake)
         if not was_stopped:
-            self._on_report(self._death_report(status, output))
+            self._on_report(self._death_report(status, output, exited_ms))
         if harmless and self._release is not None:
             self._release.report(ResourcesReleased(at_ms=steady_ms()))
 
-    def _death_report(self, status: int, output: list[str]) -> MonitorDied:
+    def _death_report(self, status: int, output: list[str], exited_ms: int) -> MonitorDied:
         running = sorted(set(read_active_calls(self._active_calls_file).values()))
         how = f"exited with status {status}" if status >= 0 else f"was killed by signal {-status}"
         if status == HUNG_STATUS:
@@ -513,7 +514,9 @@ class _MonitorProcess:
             reason += self._start_error() + f"; see {self._run_dir / LOG_NAME}"
         _log.warning("monitor.exited", because=reason, running=running, status=status, hang=self._hang, output=output)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
-        return MonitorDied(why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
+        return MonitorDied(
+            why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running), at_ms=exited_ms
+        )
 
     def _start_error(self) -> str:
         """Return the error of a monitor that died at its start, as a suffix for the reason.

@@ -2,10 +2,10 @@
 
 import pytest
 
-from clussvc.core.events import WitnessChecked, WitnessPinged
+from clussvc.core.events import MonitorReported, WitnessChecked, WitnessPinged
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
-from clussvc.model.monitor_messages import ServingChanged
+from clussvc.model.monitor_messages import MonitorDied, ServingChanged
 from clussvc.model.settings import VM
 from clussvc.state.updates import ReportServing, SetClusterProperties
 from tests.simulation.components.scheduler import WALL_START_MS
@@ -189,3 +189,16 @@ def test_a_stalled_node_may_have_served_until_the_lease_of_its_former_timing_end
     world.run_until(lambda: machine.core.outage is not None)
 
     assert machine.core.outage.began_ms + machine.core.outage.uncertainty_ms >= lease_until_ms
+
+
+def test_a_monitor_that_is_reported_after_its_cleanup_is_dated_by_its_exit(world):
+    group = running_group(world)
+    machine = world.node("n1")
+    died = MonitorDied(why="it was killed", at_ms=machine.clock.now_ms)
+    exited_ms = WALL_START_MS + world.now_ms
+    machine.monitors[DEFAULT_MONITOR].kill(leaving=True)
+    world.post_later(machine, 200, MonitorReported(monitor=DEFAULT_MONITOR, report=died))
+    world.run_for(1_000)
+
+    (outage,) = world.config.outages.groups[group].outages
+    assert exited_ms == pytest.approx(outage.began_ms, abs=2)
