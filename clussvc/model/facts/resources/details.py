@@ -15,28 +15,28 @@ class StartFailed(FailureDetail, code="start-failed"):
     """The resource has failed to start."""
 
     def wording(self) -> str:
-        return f"online failed: {self.failure}"
+        return f"failed to start: {self.failure}"
 
 
 class ResumeFailed(FailureDetail, code="resume-failed"):
     """The resource has failed to resume after a suspension."""
 
     def wording(self) -> str:
-        return f"resume failed: {self.failure}"
+        return f"failed to resume: {self.failure}"
 
 
 class StopFailed(FailureDetail, code="stop-failed"):
     """The resource could not be terminated, and may still be running."""
 
     def wording(self) -> str:
-        return f"it could not be terminated: {self.failure}"
+        return f"could not be terminated: {self.failure}"
 
 
 class RestartDue(FailureDetail, code="restart-due"):
     """The resource has failed, and waits for its restart."""
 
     def wording(self) -> str:
-        return f"it failed and is about to be restarted: {self.failure}"
+        return f"about to be restarted after a failure: {self.failure}"
 
 
 class CrashLoop(FailureDetail, code="crash-loop"):

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.model.facts.resources.causes import ProcessEnded
+from clussvc.model.facts.resources.details import StartFailed
 from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
@@ -79,7 +81,8 @@ def is_alive(resource):
     return False
 """
     detail = driver.online(spec("t", "Generic Script", ScriptFilepath=script(tmp_path, text))).detail
-    assert detail.startswith("online failed: process ")
+    assert StartFailed.occurs_in(detail)
+    assert ProcessEnded.occurs_in(detail)
     assert detail.endswith("ended with exit status 3. Output: no licence")
 
 
