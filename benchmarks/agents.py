@@ -71,7 +71,7 @@ def run_sandboxed(agent: str) -> tuple[str, str]:
     completed = subprocess.run(args, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
     try:
         word, why = json.loads(completed.stdout.splitlines()[-1])
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return FAILS, (completed.stderr.strip().splitlines() or ["no output"])[-1]
     return word, why
 

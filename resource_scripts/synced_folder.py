@@ -99,7 +99,7 @@ def parse_mark(text: str) -> Copy:
         fields = json.loads(text)
         copy = Copy(**{name: fields[name] for name in Copy._fields})
         return copy._replace(runs=tuple(Run(*run) for run in copy.runs))
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         return Copy()
 
 

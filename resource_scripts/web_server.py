@@ -32,7 +32,7 @@ IP_FREEBIND = 15
 INDEX_PAGES = ("index.html", "index.htm")
 
 
-def ready(values: Any) -> "OSError | None":
+def ready(values: Any) -> OSError | None:
     """Check that the port is free on this node. The address itself may arrive only with the group."""
     address, port = str(values.get("Address", "")), int(values.get("Port", 80))
     try:
@@ -197,7 +197,7 @@ def _handler(root: str, name: str) -> Any:
             path = _guarded(self.translate_path(self.path))
             try:
                 return self._content(path)
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 self.send_error(404, "File not found")
                 return None
 

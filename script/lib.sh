@@ -8,6 +8,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 venv=$root/.venv
 stamp=$venv/.made-from
 tools_stamp=$venv/.tools-made-from
+python_version=3.15
 
 # The accessibility checker of the browser tests. Debian does not package it, so script/setup-system uses npm.
 axe_core=/usr/local/lib/node_modules/axe-core/axe.min.js
@@ -24,8 +25,8 @@ fail() {
 
 # --- System packages ------------------------------------------------------------------------------------------------
 
-is_python() { # Succeeds if $1 is a working Python 3.11 or newer.
-    "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null
+is_python() { # Succeeds if $1 is a working Python that is new enough.
+    "$1" -c "import sys; sys.exit(sys.version_info < (${python_version/./, }))" 2>/dev/null
 }
 
 has_venv() { "$1" -c 'import ensurepip, venv' 2>/dev/null; }
@@ -36,9 +37,9 @@ sys.exit(not os.path.exists(os.path.join(sysconfig.get_paths()["include"], "Pyth
 }
 
 # Prints the Python to use: the first with venv and headers, or else the first that is new enough. CLUSSVC_PYTHON
-# overrides the choice. The distribution's Python is preferred, because nodes run on it and it is built with optimisations.
+# overrides the choice.
 find_python() {
-    local name found="" candidates=(/usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11)
+    local name found="" candidates=(python3 "python$python_version")
     [[ -z ${CLUSSVC_PYTHON:-} ]] || candidates=("$CLUSSVC_PYTHON")
     for name in "${candidates[@]}"; do
         name=$(command -v "$name") || continue
@@ -262,16 +263,18 @@ missing_for_building() {
     local python version
     has_compiler || printf '%s\n' gcc libc6-dev
     python=$(find_python)
-    if [[ -z $python ]]; then
-        version=3
-        # Ubuntu 22.04's default Python is too old, but it packages a newer one.
-        grep -qs '^VERSION_ID="22.04"' /etc/os-release && version=3.11
-        printf '%s\n' "python$version" "python$version-venv" "python$version-dev"
-        return
-    fi
+    [[ -n $python ]] || return 0 # need_python reports that.
     version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
     has_venv "$python" || printf '%s\n' "python$version-venv"
     has_headers "$python" || printf '%s\n' "python$version-dev"
+}
+
+need_python() { # Exits unless a Python that is new enough is installed.
+    if [[ -n ${CLUSSVC_PYTHON:-} ]] && ! is_python "$CLUSSVC_PYTHON"; then
+        fail "CLUSSVC_PYTHON=$CLUSSVC_PYTHON is not a working Python $python_version or newer; unset it or choose another"
+    fi
+    [[ -n $(find_python) ]] ||
+        fail "Python $python_version or newer is not installed; install it, for example with: sudo $root/script/install-python"
 }
 
 need_packages() { # If any packages are given, prints how to install them and exits.
@@ -338,9 +341,7 @@ make_venv() {
 
 check_machine() { # Exits if a program that the setup needs is missing.
     local missing
-    if [[ -n ${CLUSSVC_PYTHON:-} ]] && ! is_python "$CLUSSVC_PYTHON"; then
-        fail "CLUSSVC_PYTHON=$CLUSSVC_PYTHON is not a working Python 3.11 or newer; unset it or choose another"
-    fi
+    need_python
     mapfile -t missing < <(missing_tools; is_set_up || missing_for_building)
     need_packages "${missing[@]}"
 }
@@ -433,7 +434,7 @@ copy_clone() {
 }
 
 install_ansible() { # Installs ansible-core below build/, once, and exports the directory of its programs.
-    local series=${CLUSSVC_ANSIBLE_CORE:-2.19}
+    local series=${CLUSSVC_ANSIBLE_CORE:-2.22}
     export CLUSSVC_ANSIBLE_BIN=$root/build/ansible-core-$series/bin
     if [[ ! -x $CLUSSVC_ANSIBLE_BIN/ansible-playbook ]]; then
         "$venv/bin/python" -m venv --clear "${CLUSSVC_ANSIBLE_BIN%/bin}"

@@ -31,7 +31,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    # On Python 3.14, Hypothesis finds no reference to its own generator, because gc.freeze() below hides the referrer.
+    # Hypothesis finds no reference to its own generator, because gc.freeze() below hides the referrer.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     if not config.getoption("--no-preload"):
         Node.starter = preloaded.Started

@@ -118,5 +118,5 @@ def _call(node: Node, *args: Any) -> Any:
     try:
         with contextlib.closing(connect(socket_path=str(node.socket), call_timeout_s=CALL_TIMEOUT_S)) as client:
             return client.call_once(*args) or {}
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         return None

@@ -149,7 +149,7 @@ def partial_faults(results: Results) -> str:
     lines = []
     for fault in WEB_FAULTS:
         trials = [[row for row in rows if row["fault"] == fault] for rows in columns]
-        lines.append([f"`{fault}`", *map(_worst, PARTIAL_PARTS, trials)])
+        lines.append([f"`{fault}`", *map(_worst, PARTIAL_PARTS, trials, strict=True)])
     lines.append(["n, all faults", *(len(rows) or NOT_MEASURED for rows in columns)])
     lines.append(["Lease, ms", *map(leases, columns)])
     table = markdown_table(("Worst outage, s", *PARTIAL_PARTS), lines)

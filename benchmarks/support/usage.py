@@ -70,7 +70,6 @@ def thread_times(node: Node) -> dict[str, float]:
             for task in Path(f"/proc/{process.pid}/task").iterdir():
                 head, _, tail = (task / "stat").read_text().rpartition(")")
                 fields = tail.split()
-                # Python 3.11 does not set kernel thread names, so most threads have the program's name.
                 name = f"{kind} {head.partition('(')[2]} {'main' if task.name == str(process.pid) else task.name}"
                 found[name] = (int(fields[11]) + int(fields[12])) / _TICKS_PER_S
     return found

@@ -78,7 +78,7 @@ class _Writer:
             self._session = self._dialect.log_in(connected, ANSWER_TIMEOUT_S)
         try:
             self._session.execute(f"insert into commits (number) values ({number})")
-        except (OSError, ReadOnly):
+        except OSError, ReadOnly:
             self._session.close()
             self._session = None
             raise

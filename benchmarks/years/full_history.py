@@ -161,7 +161,7 @@ def _is_up(node: Node) -> bool:
     try:
         with connect(socket_path=str(node.socket)) as cluster:
             return bool(cluster.call("Node", "status")[0]["state"] == "Up")
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         return False
 
 

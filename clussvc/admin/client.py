@@ -170,7 +170,7 @@ def _connect_to_host(host: str, port: int, call_timeout_s: float) -> ClusterClie
 def _is_address(text: str) -> bool:
     try:
         socket.inet_pton(socket.AF_INET6 if ":" in text else socket.AF_INET, text.strip("[]"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 
@@ -183,7 +183,7 @@ def _is_host(target: str) -> bool:
         return False
     try:
         socket.getaddrinfo(target, DEFAULT_PORT)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from clussvc.admin.transport import ProxyChannel, RpcChannel
 from clussvc.model.errors import ClusterError, error_text
@@ -132,7 +132,6 @@ class TlsEndpoint:
 
 
 Endpoint = UnixEndpoint | TlsEndpoint
-E = TypeVar("E")
 
 
 def _set_options(connected: socket.socket) -> None:
@@ -143,7 +142,7 @@ def _set_options(connected: socket.socket) -> None:
     connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVES_MAX)
 
 
-def first_to_answer(
+def first_to_answer[E](
     endpoints: Sequence[E], open_: Callable[[E], socket.socket], head_start_s: float
 ) -> tuple[E, socket.socket]:
     """Return the first connection that ``open_`` makes, with its endpoint. Raises ClusterError if all attempts do.

@@ -110,7 +110,7 @@ class NodeWatch:
         try:
             is_other = endpoint is not self._endpoint or not self.watches(connected)
             is_usable = is_other and _holds_quorum(PlainChannel("Cluster", connected))
-        except (ChannelLost, CallRejected):
+        except ChannelLost, CallRejected:
             is_usable = False
         if not is_usable:
             connected.close()

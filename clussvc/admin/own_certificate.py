@@ -77,7 +77,7 @@ def _issued_by_all(authorities: bytes, node: bytes) -> bool:
     try:
         for each in x509.load_pem_x509_certificates(authorities):
             x509.load_der_x509_certificate(node).verify_directly_issued_by(each)
-    except (ValueError, InvalidSignature):
+    except ValueError, InvalidSignature:
         return False
     return True
 

@@ -68,7 +68,7 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
     try:
         name = pwd.getpwuid(uid).pw_name
         groups = set(os.getgrouplist(name, gid))
-    except (KeyError, OSError):
+    except KeyError, OSError:
         name, groups = f"uid {uid}", {gid}
     if uid in (0, os.geteuid()):
         return Caller(who=name, role=Role.ADMINISTRATOR, local=True)

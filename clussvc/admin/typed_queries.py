@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.api.engine.typed_state import from_json, to_json
 from clussvc.api.requests import Plain
 from clussvc.model.facts.texts import facts_of, with_facts, with_texts
-
-Q = TypeVar("Q")
-A = TypeVar("A")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +20,7 @@ class NoAnswer:
 
 
 @dataclass(frozen=True)
-class NodeTopic(Generic[Q, A]):
+class NodeTopic[Q, A]:
     """One kind of node query, for both the asking and the answering node."""
 
     name: str

@@ -11,15 +11,13 @@ import importlib
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NamedTuple, TypeVar, cast
 
 from clussvc.api.support.risks import OUTAGE, Risks
 from clussvc.api.support.roles import Role
 from clussvc.api.support.row_facts import with_row_facts
 
-P = ParamSpec("P")
 R = TypeVar("R")
-R_co = TypeVar("R_co", covariant=True)
 
 MODULES: Final = {
     "Cluster": ".cluster",
@@ -54,7 +52,7 @@ Plain = dict[str, Any]
 
 if TYPE_CHECKING:
 
-    class Encoded(Plain, Generic[R]):
+    class Encoded[R](Plain):
         """A dataclass as a JSON object. The dataclass declares the keys, and :func:`encoded` builds the object."""
 
 else:
@@ -70,7 +68,7 @@ Nature = Literal["read", "action", "credential", "console"]
 """
 
 
-class Query(NamedTuple, Generic[R_co]):
+class Query[R](NamedTuple):
     """A request that has a result and does not change the configuration."""
 
     object: str
@@ -162,7 +160,7 @@ class Declaration:
         return args, {name: value for name, value in kwargs.items() if not is_default(name, value)}
 
 
-class QueryType(Declaration, Generic[P, R]):
+class QueryType[**P, R](Declaration):
     """The declaration of a query."""
 
     def __init__(self, object_: str, function: Callable[P, R], role: Role, nature: Nature, risks: Risks | None) -> None:
@@ -173,14 +171,14 @@ class QueryType(Declaration, Generic[P, R]):
         return Query(self.object, self.method, args, kwargs)
 
 
-class ChangeType(Declaration, Generic[P]):
+class ChangeType[**P](Declaration):
     """The declaration of a change."""
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Change:
         return Change(self.object, self.method, args, kwargs)
 
 
-class StartType(Declaration, Generic[P]):
+class StartType[**P](Declaration):
     """The declaration of a request that starts an operation."""
 
     def __init__(
@@ -230,7 +228,7 @@ class ApiObject:
     def __init__(self, name: str) -> None:
         self.name = name
 
-    def query(
+    def query[**P, R](
         self, role: Role = Role.READ_ONLY, *, nature: Nature = "read", risks: Risks | None = None
     ) -> Callable[[Callable[P, R]], QueryType[P, R]]:
         """Declare a request that does not change the configuration.
@@ -240,7 +238,7 @@ class ApiObject:
         """
         return lambda function: QueryType(self.name, function, role, nature, risks)
 
-    def change(
+    def change[**P](
         self, role: Role, *, risks: Risks | None = None, risky: bool = False
     ) -> Callable[[Callable[P, None]], ChangeType[P]]:
         """Declare a change. On the wire, a request id precedes its arguments.
@@ -250,7 +248,7 @@ class ApiObject:
         """
         return lambda function: ChangeType(self.name, function, role, OUTAGE if risky else risks)
 
-    def operation(
+    def operation[**P](
         self,
         role: Role,
         module: str,
@@ -268,7 +266,7 @@ class ApiObject:
         return lambda function: StartType(self.name, function, role, module, secret, transient, risks, accepted_by)
 
 
-def encoded(value: R) -> Encoded[R]:
+def encoded[R](value: R) -> Encoded[R]:
     """Convert a dataclass for a result."""
     return cast("Encoded[R]", plain(value))
 

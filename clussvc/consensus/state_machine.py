@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
@@ -24,17 +24,15 @@ from clussvc.system import codec
 
 _INDEX = struct.Struct("<Q")
 
-T = TypeVar("T")
-
 
 class Translation(Protocol):
     """Gives the texts of level 4 their facts. :mod:`clussvc.migrations` has the implementation."""
 
-    def __call__(self, value: T, previous: object = None, /) -> T:
+    def __call__[T](self, value: T, previous: object = None, /) -> T:
         """Return the value as level 4 has it. The parts that it shares with ``previous`` are translated already."""
 
 
-def untranslated(value: T, _previous: object = None, /) -> T:
+def untranslated[T](value: T, _previous: object = None, /) -> T:
     """The translation for a reader that uses no texts."""
     return value
 

@@ -25,7 +25,6 @@ from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.switchover import (
     FinalPosition,
     PrimaryView,
-    Record,
     ReplicaReport,
     ReplicaView,
     decode_record,
@@ -44,7 +43,9 @@ _FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _SERVING: Final = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
 
 
-def _records(config: Config, primary: Resource, kind: type[Record]) -> dict[NodeId, Record]:
+def _records[Record: (FinalPosition, ReplicaReport)](
+    config: Config, primary: Resource, kind: type[Record]
+) -> dict[NodeId, Record]:
     records, name = {}, member_attribute(primary.id)
     for node in config.nodes.values():
         text = attributes_of(node, transient=kind is ReplicaReport).get(name)

@@ -9,15 +9,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, fields, make_dataclass
 from functools import cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, dataclass_transform
 
 __all__ = ["hot_value", "replace"]
 
-_Value = TypeVar("_Value")
-
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
-def hot_value(cls: type[_Value]) -> type[_Value]:
+def hot_value[Value](cls: type[Value]) -> type[Value]:
     """Make a dataclass that is frozen for the type checker, but not at run time."""
     return dataclass(slots=True, kw_only=True, unsafe_hash=True)(cls)
 
@@ -26,7 +24,7 @@ if TYPE_CHECKING:  # mypy checks the names and types of the fields only for this
     from dataclasses import replace
 else:
 
-    def replace(value: _Value, /, **changes: Any) -> _Value:
+    def replace[Value](value: Value, /, **changes: Any) -> Value:
         """Do what ``dataclasses.replace`` does, for a dataclass with slots and without ``__post_init__``."""
         mutable_class, field_values = _mutable_layout(type(value))
         copy = mutable_class(*field_values(value))

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import compress
 from operator import attrgetter, is_, is_not
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 CACHED_MAX = 8
 """The number of cached indexes. Each of a few threads works on its newest one or two mappings."""
@@ -32,9 +32,6 @@ class Named(Protocol):
 
     @property
     def name(self) -> str: ...
-
-
-V = TypeVar("V", bound=Named)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +74,7 @@ def index_of(objects: Mapping[Any, Any]) -> Index:
     return found
 
 
-def derive_index(before: Mapping[Any, V], after: Mapping[Any, V], changed: Iterable[V]) -> None:
+def derive_index[V: Named](before: Mapping[Any, V], after: Mapping[Any, V], changed: Iterable[V]) -> None:
     """Derive the index of ``after``, which is ``before`` with these objects replaced or appended.
 
     Does nothing if ``before`` has no cached index, or if an object has changed its name, group or type, or has
@@ -114,9 +111,9 @@ def changed_keys(old: Mapping[Any, Any], new: Mapping[Any, Any]) -> list[Any]:
     for before, after, keys in (*_derivations, *_comparisons):
         if before is old and after is new:
             return [key for key in keys if old.get(key) is not new[key]]
-    if len(old) == len(new) and all(map(is_, old, new)):
+    if len(old) == len(new) and all(map(is_, old, new, strict=True)):
         # No key was added or removed, so the much faster itertools comparison can be used.
-        keys = [*compress(new, map(is_not, old.values(), new.values()))]
+        keys = [*compress(new, map(is_not, old.values(), new.values(), strict=True))]
         _comparisons = ((old, new, keys), *_comparisons[:1])
         return keys.copy()
     return [key for key in old if new.get(key) is not old[key]] + [key for key in new if key not in old]
@@ -128,8 +125,8 @@ def _reuse_index(objects: Mapping[Any, Any]) -> Index | None:
     A long batch in one thread evicts the indexes that other threads use, and comparing is much cheaper than a scan.
     """
     for mapping, index in _cache:
-        if len(mapping) == len(objects) and all(map(is_, mapping, objects)):
-            changed = compress(objects, map(is_not, mapping.values(), objects.values()))
+        if len(mapping) == len(objects) and all(map(is_, mapping, objects, strict=True)):
+            changed = compress(objects, map(is_not, mapping.values(), objects.values(), strict=True))
             pairs = ((mapping[key], objects[key]) for key in changed)
             alike = all(_indexed_alike(old, new) and _providers_of(old) == _providers_of(new) for old, new in pairs)
             return index if alike else None

@@ -8,17 +8,15 @@ the formats too; tests/unit/formats pins them.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeVar
-
-_Class = TypeVar("_Class", bound=type)
+from typing import Final
 
 _TAGS: Final[dict[type, str]] = {}
 
 
-def tagged(tag: str) -> Callable[[_Class], _Class]:
+def tagged[Class: type](tag: str) -> Callable[[Class], Class]:
     """A class decorator that assigns the tag. It goes above ``@dataclass``, which may replace the class."""
 
-    def assign(cls: _Class) -> _Class:
+    def assign(cls: Class) -> Class:
         _TAGS[cls] = tag
         return cls
 

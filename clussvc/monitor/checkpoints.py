@@ -94,7 +94,7 @@ class CheckpointManager:
         """Return the versions that this node has restored, by checkpoint."""
         try:
             found = json.loads(self._restored_file.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
         return found if isinstance(found, dict) else {}
 

@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.details import Started
@@ -77,8 +77,6 @@ PROMOTION_SCORE_INTERVAL_MS: Final = 4_000
 
 MAY_STILL_RUN: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
 """Error codes that mean that the service may still be running."""
-
-T = TypeVar("T")
 
 
 class EntryPoints:
@@ -423,7 +421,7 @@ class EntryPoints:
             self._undo_log.erase(record.resource)
 
 
-def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
+def retry_until_known[T](query: Callable[[], T], limit_ms: int) -> T:
     """Return the result of ``query``, retrying while it raises ``cannot-ask``. That error is raised after the
     timeout.
     """

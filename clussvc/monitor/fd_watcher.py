@@ -81,14 +81,14 @@ class FdWatcher:
             key = selector.get_key(fd)
             selector.modify(fd, selectors.EVENT_WRITE, key.data)
             selector.modify(fd, key.events, key.data)
-        except (KeyError, OSError):
+        except KeyError, OSError:
             return False
         return True
 
     def _listen(self, watch: _Watch) -> None:
         try:
             self._loop.selector.register(watch.fd, selectors.EVENT_READ, lambda: self._readable(watch))
-        except (OSError, ValueError, KeyError):
+        except OSError, ValueError, KeyError:
             self._watches.pop(watch.fd, None)  # It was closed in the meantime.
 
     def _readable(self, watch: _Watch) -> None:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.interval_scheduler import IntervalScheduler
@@ -35,7 +35,7 @@ class PollKind(Enum):
     IS_ALIVE = "is_alive"
 
 
-Poll: TypeAlias = tuple[ResourceId, PollKind]
+type Poll = tuple[ResourceId, PollKind]
 
 
 @dataclass(slots=True)

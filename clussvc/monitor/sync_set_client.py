@@ -15,7 +15,6 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import SyncSetAnswered
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.plugin.types.base import Copies
-from clussvc.system.timed_queue import TimedQueue
 
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout for the reply; far longer than a Raft election."""
@@ -30,7 +29,7 @@ class SyncSetClient:
         """``send`` forwards resource, ticket, term, nodes, timeline and read quorum to the service."""
         self._send = send
         self._tickets = itertools.count(1)
-        self._waiting: dict[int, TimedQueue[SyncSetAnswered | None]] = {}
+        self._waiting: dict[int, queue.SimpleQueue[SyncSetAnswered | None]] = {}
 
     def request(
         self,
@@ -44,11 +43,11 @@ class SyncSetClient:
     ) -> Copies:
         """Send a request and wait for the reply; see ``Resource.tell_copies``. ``stall_ms`` lengthens the timeout."""
         timeout_s = REPLY_TIMEOUT_S + stall_ms / 1000
-        ticket, answers = next(self._tickets), TimedQueue[SyncSetAnswered | None]()
+        ticket, answers = next(self._tickets), queue.SimpleQueue[SyncSetAnswered | None]()
         self._waiting[ticket] = answers
         self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline, read_quorum)
         try:
-            answer = answers.get(timeout_s=timeout_s)
+            answer = answers.get(timeout=timeout_s)
         except queue.Empty:
             raise ClusterError(
                 "outcome-unknown", f"the replicated log has not replied for {timeout_s:.0f} s", retryable=True

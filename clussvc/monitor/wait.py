@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message
@@ -15,10 +15,8 @@ PERMANENT_ERRORS: Final = frozenset(
 )
 """Error codes for which a retry cannot help."""
 
-T = TypeVar("T")
 
-
-def poll_until_true(
+def poll_until_true[T](
     condition: Callable[[], T],
     *,
     limit_ms: int,

@@ -23,7 +23,6 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, unique
-from typing import TypeVar
 
 from clussvc.nlb.config.port_rule import PortRule, RuleScope
 
@@ -191,13 +190,10 @@ def command_rules(
     return replace(admin_state, rules=changed), ControlStatus.OK
 
 
-_State = TypeVar("_State", HostAdminState, RuleAdminState)
-
-
 def _with(rules: Mapping[str, RuleAdminState], title: str, state: RuleAdminState) -> dict[str, RuleAdminState]:
     others = {known: its for known, its in rules.items() if known != title}
     return others if state is RuleAdminState.ENABLED else others | {title: state}
 
 
-def _parse_keyword(kind: type[_State], text: str) -> _State | None:
+def _parse_keyword[State: (HostAdminState, RuleAdminState)](kind: type[State], text: str) -> State | None:
     return next((state for state in kind if state.value == text.lower()), None)

@@ -1,7 +1,6 @@
 """What a package's module ``handler`` needs to answer its queries and changes in the service."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from clussvc import api
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused
@@ -10,9 +9,6 @@ from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.engine.jobs import run_job
 
 __all__ = ["DeferredUpdate", "Failed", "PackageHandler", "answers", "api", "makes", "run_job"]
-
-
-T = TypeVar("T")
 
 
 class PackageHandler(Handler):
@@ -25,7 +21,7 @@ class PackageHandler(Handler):
 
         return Cluster(HandlerConnection(self.access, self.caller, self.kinds, runs_jobs=True))
 
-    def invoke(self, method: Callable[[], T]) -> T:
+    def invoke[T](self, method: Callable[[], T]) -> T:
         """Run a method of the package under its guard."""
         from clussvc.admin.packages import guard
 

@@ -17,7 +17,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import Any, Final, NamedTuple, Self, TypeVar
+from typing import Any, Final, NamedTuple, Self
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -27,7 +27,6 @@ from clussvc.system.process.launch import Launch
 __all__ = ["ClusterError", "Job", "job"]
 
 OUTPUT_LINES_MAX: Final = 100_000
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -124,15 +123,15 @@ class DeclaredJob(NamedTuple):
 _JOBS: Final[dict[str, DeclaredJob]] = {}
 
 
-def job(
+def job[Function: Callable[..., Any]](
     *, exclusive: bool = False, limit_s: int = 600, context: type[Job] = Job, name: str = ""
-) -> Callable[[_Function], _Function]:
+) -> Callable[[Function], Function]:
     """Declare a job. A resource has at most one ``exclusive`` job on a node at a time, and others are refused.
 
     The job is killed after ``limit_s``, unless that is 0. ``context`` is the class of its first argument.
     """
 
-    def declare(function: _Function) -> _Function:
+    def declare(function: Function) -> Function:
         _JOBS[f"{function.__module__}.{name or function.__name__}"] = DeclaredJob(function, exclusive, limit_s, context)
         return function
 

@@ -12,7 +12,7 @@ import itertools
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from clussvc.migrations.sentences.secrets import read_masked_event
 from clussvc.model.config import Config
@@ -33,8 +33,6 @@ CORE_CHARACTERS_MAX: Final = 8 << 10
 """The core thread itself examines and indexes texts of up to this total length."""
 _PROSE: Final = ("detail", "why", "text", "trouble", "problem", "because")
 """The fields of monitor reports that may quote the output of a program."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +64,7 @@ class _Change:
         return sum(len(item) for item in items if isinstance(item, str))
 
 
-_Knowledge: TypeAlias = tuple[Redactor, frozenset[Secret]]
+type _Knowledge = tuple[Redactor, frozenset[Secret]]
 
 
 class KnownSecrets:
@@ -243,7 +241,7 @@ class KnownSecrets:
         """Return the record without secrets."""
         return redacted(read_masked_event(record), *self._knowledge())
 
-    def report(self, report: T) -> T:
+    def report[T](self, report: T) -> T:
         """Return a monitor's report without secrets in its text fields, before any of it can enter the Raft log."""
         assert is_dataclass(report)
         texts = {each.name: getattr(report, each.name) for each in fields(report) if each.name in _PROSE}

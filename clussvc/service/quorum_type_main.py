@@ -48,7 +48,6 @@ from clussvc.resources.catalogue import installed_types
 from clussvc.system import masking
 from clussvc.system.framing import FrameTooLongError, read_frame
 from clussvc.system.process.priority import reset_priority
-from clussvc.system.timed_queue import TimedQueue
 
 IDLE_S: Final = 30.0
 """Idle time after which a process that does not own the quorum exits. The next request starts a new one."""
@@ -85,7 +84,7 @@ class QuorumTypeServer:
         self._socket = connection
         self._find = find
         self._sending = threading.Lock()
-        self._requests: TimedQueue[TypeRequest | None] = TimedQueue()
+        self._requests: queue.SimpleQueue[TypeRequest | None] = queue.SimpleQueue()
         self._arbitration: Arbitrate | None = None
         self._type: QuorumType | None = None
         self._storage: Storage | None = None
@@ -99,7 +98,7 @@ class QuorumTypeServer:
             holds = self._arbitration if self._storage is not None else None
             silence_s = holds.silence_ms / 1000 if holds is not None else IDLE_S
             try:
-                request = self._requests.get(timeout_s=silence_s)
+                request = self._requests.get(timeout=silence_s)
             except queue.Empty:
                 if holds is None:
                     return 0
@@ -135,7 +134,7 @@ class QuorumTypeServer:
         try:
             while True:
                 self._requests.put(REQUEST_DECODER.decode(read_frame(self._received, FRAME_BYTES_MAX)))
-        except (OSError, EOFError, FrameTooLongError, msgspec.MsgspecError):
+        except OSError, EOFError, FrameTooLongError, msgspec.MsgspecError:
             self._watchdog(2 * FINAL_RELEASE_TIMEOUT_S)
             self._requests.put(None)
 

@@ -14,7 +14,7 @@ import os
 import sys
 from collections.abc import Hashable, Mapping
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -50,15 +50,13 @@ from clussvc.service.resource_types.probing import run_probes
 from clussvc.system import masking
 from clussvc.system.process.priority import reset_priority
 
-T = TypeVar("T")
-
 BACKGROUND_NICE: Final = 5
 """Nice value of a background inspector, which gives it a third of a normal CPU share. With less, a busy machine replies
 too late, and a late reply means "not ready".
 """
 
 
-def _from_json(cls: type[T], value: object) -> T:
+def _from_json[T](cls: type[T], value: object) -> T:
     """Do what ``codec.from_plain`` does. Importing the codec loads all updates, which would double the start-up
     time.
     """

@@ -350,7 +350,7 @@ def next_boot(file: NodeConfig, at_least: int, *, has_forgotten: bool = False) -
     path = file.data / "boot"
     try:
         last = int(path.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         last = 0
     least, now_s = max(last, at_least) + 1, int(time.time())
     boot = now_s if least <= now_s < BOOT_S_MAX else least + (BOOTS_SKIPPED_AFTER_ROLLBACK if has_forgotten else 0)

@@ -180,7 +180,7 @@ def _own_files(data: Path) -> list[Path]:
     """Return the node's files in the data directory, birth.json first."""
     try:
         found = [entry for entry in data.iterdir() if OWN.fullmatch(entry.name)]
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
     except OSError as error:
         raise ClusterError("cleanup-failed", f"cannot read {data}: {error.strerror}") from error

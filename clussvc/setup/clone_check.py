@@ -17,7 +17,6 @@ from clussvc.consensus.transport.presence import PresenceProber
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
 from clussvc.system.files import read_or_empty, write_atomically
-from clussvc.system.timed_queue import TimedQueue
 
 CLONE_NAME: Final = "clone"
 ANSWER_TIMEOUT_S: Final = 0.7
@@ -52,11 +51,11 @@ def refuse_clone(file: NodeConfig) -> None:
 
 
 def _find_original(file: NodeConfig) -> str:
-    answers: TimedQueue[str] = TimedQueue()
+    answers: queue.SimpleQueue[str] = queue.SimpleQueue()
     read_key = (file.keys / "heartbeat.key").read_bytes
     prober = PresenceProber(file.node_id, file.addresses, key=read_key, on_original=answers.put)
     try:
-        return answers.get(timeout_s=ANSWER_TIMEOUT_S) if prober.start() else ""
+        return answers.get(timeout=ANSWER_TIMEOUT_S) if prober.start() else ""
     except queue.Empty:
         return ""
     finally:

@@ -31,7 +31,7 @@ def read_note(file: NodeConfig) -> ForcedNote | None:
         content = json.loads(_path(file).read_bytes())
         nodes = tuple(map(str, content["nodes"]))
         return ForcedNote(generation=int(content["generation"]), nodes=nodes, own_index=int(content["own_index"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

@@ -27,7 +27,6 @@ from clussvc.plugin.sdk.catalogue import package_points
 from clussvc.resources.catalogue import WITH_START_GUARDS, installed_types
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
-from clussvc.system.timed_queue import TimedQueue
 
 TERMINATE_S: Final = 60.0
 """How long a monitor may take to terminate leftovers. Each of its steps takes a few seconds at most."""
@@ -106,14 +105,14 @@ def terminate_resources(run: Path, wait_s: float) -> str:
 
 def _terminate_leftovers(directory: Path) -> str:
     """Terminate the leftovers of the monitor with this directory. Returns a description of any failure."""
-    reports: TimedQueue[MonitorReport] = TimedQueue()
+    reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
     host = MonitorClient((sys.executable, "-m", "clussvc.service.monitor_main"), directory, reports.put)
     try:
         host.start()
         host.send(TerminateEverything(ticket=1, why="its service has ended"))
         deadline_s = time.monotonic() + TERMINATE_S
         while True:
-            match reports.get(timeout_s=deadline_s - time.monotonic()):
+            match reports.get(timeout=max(deadline_s - time.monotonic(), 0)):
                 case EverythingTerminated(left=left):
                     return f"the leftovers of {', '.join(left)} cannot be terminated" if left else ""
                 case MonitorDied(why=reason):

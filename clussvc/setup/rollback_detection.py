@@ -170,7 +170,7 @@ class RollbackDetector:
                 return None
             record = json.loads(content)
             generation, term, last_term, last_index = map(int, record["reached"])
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             return None
         return (generation, term, last_term, last_index) if record["node"] == self._owner else None
 

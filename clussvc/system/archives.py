@@ -146,7 +146,7 @@ def _is_special(file: OpenFile) -> bool:
     return stat.S_IFMT(file.status.st_mode) not in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
 
 
-def _walk(path: GuardedPath) -> Generator[tuple[str, OpenFile], None, None]:
+def _walk(path: GuardedPath) -> Generator[tuple[str, OpenFile]]:
     """Yield the path and everything below it in a deterministic order, with relative names."""
     with path.in_parent() as (parent, name), trees.entry(parent, name) as top:
         if reason := _unsuitable(path, top):

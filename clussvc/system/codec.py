@@ -28,7 +28,7 @@ from collections.abc import Mapping
 from dataclasses import MISSING, fields, is_dataclass, replace
 from functools import cache
 from types import UnionType
-from typing import Any, Final, TypeVar, Union, get_args, get_origin
+from typing import Any, Final, Union, get_args, get_origin
 
 import msgspec
 
@@ -87,7 +87,6 @@ _INT_MAX: Final = 2**63 - 1
 _LARGE_NUMBER: Final = re.compile(rb"\xcf[\x80-\xff]|\xd3\x80")
 """The start of every such integer in MessagePack. A value without these bytes need not be searched for one."""
 
-T = TypeVar("T")
 
 _UPDATES: Final[Mapping[str, type[Any]]] = {tag_of(cls): cls for cls in get_args(Update)}
 # ``Raw`` defers decoding of the inner bytes until the tag has identified their class.
@@ -166,7 +165,7 @@ def has_facts(data: bytes) -> bool:
     return data[0] >= _FACTS_FORMAT
 
 
-def attach_facts(value: T, facts: Mapping[str, Any]) -> T:
+def attach_facts[T](value: T, facts: Mapping[str, Any]) -> T:
     """Return a decoded value with the facts that were stored beside it. Raises ValueError if one is malformed."""
     if facts:
         declared_facts()
@@ -324,7 +323,7 @@ def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
     return _encode([name, value], f"a {name}", max_bytes)
 
 
-def decode_value(cls: type[T], data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> T:
+def decode_value[T](cls: type[T], data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> T:
     """Decode a value of one class.
 
     Raises ClusterError with ``remote`` set: ``malformed-value`` if the data is not such a value or exceeds
@@ -375,7 +374,7 @@ def to_plain(value: object) -> Any:
     return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=encodable))
 
 
-def from_plain(cls: type[T], plain: object) -> T:
+def from_plain[T](cls: type[T], plain: object) -> T:
     """Invert to_plain for a type that contains no union of dataclasses.
 
     Raises ClusterError(``malformed-value``, remote) if the value does not match the type.

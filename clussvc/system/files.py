@@ -154,7 +154,7 @@ def read_record(path: Path) -> dict[str, str]:
     """Return the JSON object in a file; empty if the file is missing or damaged."""
     try:
         return dict(json.loads(path.read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}
 
 

@@ -63,7 +63,7 @@ class Response:
 
     status: int
     body: bytes
-    stream: Generator[bytes, None, None] | None = None
+    stream: Generator[bytes] | None = None
     """A body of unknown length, in place of ``body``. The server closes it, and then the connection."""
     content_type: str = PLAIN_TEXT
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -119,7 +119,7 @@ class HttpServer:
         while not self._stopped.is_set():
             try:
                 self._admit(*self._listener.accept())
-            except (OSError, RuntimeError):
+            except OSError, RuntimeError:
                 self._stopped.wait(ACCEPT_RETRY_S)
 
     def _admit(self, connection: socket.socket, peer: tuple[str, int]) -> None:
@@ -264,7 +264,7 @@ def _encode(parser: h11.Connection, response: Response, *, with_body: bool, clos
 
 
 def _send_stream(
-    connection: socket.socket, parser: h11.Connection, response: Response, stream: Generator[bytes, None, None]
+    connection: socket.socket, parser: h11.Connection, response: Response, stream: Generator[bytes]
 ) -> None:
     with contextlib.closing(stream):
         headers = {"Content-Type": response.content_type, **response.headers, "Connection": "close"}

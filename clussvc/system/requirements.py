@@ -26,7 +26,7 @@ def check_platform() -> None:
         raise ClusterError(
             "unsupported-python",
             f"{sys.executable} was built without {', '.join(missing)}. Install the clussvc package, which has its own"
-            " Python, or use a complete Python 3.11 or newer",
+            " Python, or use a complete Python 3.15 or newer",
         )
     if refused := _refused_calls():
         raise ClusterError(

@@ -11,7 +11,7 @@ import errno
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.system.guarded import GuardedPath
 
@@ -21,8 +21,6 @@ RESERVE_BYTES: Final = 4 * 1024 * 1024
 PIECE_BYTES: Final = 32 * 1024
 SPARE_BYTES: Final = 1024 * 1024
 """The space that must remain free after the reserve has been restored."""
-
-_T = TypeVar("_T")
 
 
 class NoSpace(OSError):
@@ -34,7 +32,7 @@ def is_no_space(error: OSError) -> bool:
     return error.errno in (errno.ENOSPC, errno.EDQUOT)
 
 
-def with_reserve(path: Path, write: Callable[[], _T]) -> _T:
+def with_reserve[T](path: Path, write: Callable[[], T]) -> T:
     """Call ``write``, and repeat it with reserved space if ``path`` is in a full data directory. Raises NoSpace."""
     piece_bytes = PIECE_BYTES
     while True:

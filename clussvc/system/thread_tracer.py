@@ -1,16 +1,13 @@
 """Makes a running thread call a function before each of its Python instructions, as a debugger does when it attaches.
 
-Nothing is traced until ``start``. Python 3.12 and later offer ``sys.monitoring``, which applies to code, so other
-threads are slower while one is traced. Python 3.11 can set another thread's trace function only through its C API.
+Nothing is traced until ``start``. ``sys.monitoring`` applies to code, so other threads are slower while one is traced.
 """
 
 from __future__ import annotations
 
 import ctypes
-import gc
 import sys
 import threading
-import time
 from collections.abc import Callable
 from types import CodeType, FrameType
 from typing import Final
@@ -47,7 +44,7 @@ class ThreadTracer:
         self.covers = covers
         with _lock:
             _started[self._ident] = self
-            self._hooks.install(self._state, covers)
+            self._hooks.install(covers)
             # The thread may run meanwhile, so repeat until a look at its stack finds nothing new.
             while frames := [frame for frame in _stack_of(self._state) if self._lacks(frame)]:
                 for frame in frames:
@@ -70,152 +67,82 @@ class ThreadTracer:
 
 def _stack_of(state: int) -> list[FrameType]:
     """Return the frames of a thread, except those of this module."""
-    # Python 3.11 may collect garbage while it creates a frame object, and a finalizer would let the thread run on.
-    collects = gc.isenabled()
-    gc.disable()
-    try:
-        frames = []
-        frame = _frame_of(state)
-        while frame is not None:
-            if frame.f_globals is not globals():
-                frames.append(frame)
-            frame = frame.f_back
-        return frames
-    finally:
-        if collects:
-            gc.enable()
+    frames = []
+    frame = _frame_of(state)
+    while frame is not None:
+        if frame.f_globals is not globals():
+            frames.append(frame)
+        frame = frame.f_back
+    return frames
 
 
-if sys.version_info >= (3, 12):
-    _EVENTS: Final = sys.monitoring.events
-    _TOOL: Final = 4
-    """An id that is not reserved for debuggers, coverage tools, profilers or optimizers."""
-    _selections: Final[set[Selection]] = set()
-    """All that were ever used. Code that none of them covers runs at full speed."""
-    _users: Final[dict[int, set[_Hooks]]] = {}
-    """The hooks that need each code object, by its id. Two loads of a script have equal, but separate, code."""
+_EVENTS: Final = sys.monitoring.events
+_TOOL: Final = 4
+"""An id that is not reserved for debuggers, coverage tools, profilers or optimizers."""
+_selections: Final[set[Selection]] = set()
+"""All that were ever used. Code that none of them covers runs at full speed."""
+_users: Final[dict[int, set[_Hooks]]] = {}
+"""The hooks that need each code object, by its id. Two loads of a script have equal, but separate, code."""
 
-    class _Hooks:
-        """The events of ``sys.monitoring`` that one thread needs."""
 
-        def __init__(self) -> None:
-            self._codes: dict[int, CodeType] = {}
+class _Hooks:
+    """The events of ``sys.monitoring`` that one thread needs."""
 
-        def install(self, _state: int, covers: Selection) -> None:
-            sys.monitoring.set_events(_TOOL, _EVENTS.PY_START | _EVENTS.PY_RESUME | _EVENTS.PY_THROW)
-            if covers not in _selections:
-                _selections.add(covers)
-                sys.monitoring.restart_events()
+    def __init__(self) -> None:
+        self._codes: dict[int, CodeType] = {}
 
-        def has(self, frame: FrameType) -> bool:
-            return id(frame.f_code) in self._codes
+    def install(self, covers: Selection) -> None:
+        sys.monitoring.set_events(_TOOL, _EVENTS.PY_START | _EVENTS.PY_RESUME | _EVENTS.PY_THROW)
+        if covers not in _selections:
+            _selections.add(covers)
+            sys.monitoring.restart_events()
 
-        def add(self, frame: FrameType) -> None:
-            code = frame.f_code
-            with _lock:
-                sys.monitoring.set_local_events(_TOOL, code, _EVENTS.INSTRUCTION)
-                _users.setdefault(id(code), set()).add(self)
-                self._codes[id(code)] = code
+    def has(self, frame: FrameType) -> bool:
+        return id(frame.f_code) in self._codes
 
-        def remove(self) -> None:
-            while self._codes:
-                key, code = self._codes.popitem()
-                _users[key].remove(self)
-                if not _users[key]:
-                    del _users[key]
-                    sys.monitoring.set_local_events(_TOOL, code, _EVENTS.NO_EVENTS)
-            if not _started:
-                sys.monitoring.set_events(_TOOL, _EVENTS.NO_EVENTS)
+    def add(self, frame: FrameType) -> None:
+        code = frame.f_code
+        with _lock:
+            sys.monitoring.set_local_events(_TOOL, code, _EVENTS.INSTRUCTION)
+            _users.setdefault(id(code), set()).add(self)
+            self._codes[id(code)] = code
 
-    def _on_entry(_code: CodeType, _offset: int) -> object:
-        frame = sys._getframe(1)
-        tracer = _started.get(threading.get_ident())
-        if tracer is not None:
-            tracer.enter(frame)
-        for covers in tuple(_selections):
-            if covers(frame):
-                return None
-        return sys.monitoring.DISABLE
+    def remove(self) -> None:
+        while self._codes:
+            key, code = self._codes.popitem()
+            _users[key].remove(self)
+            if not _users[key]:
+                del _users[key]
+                sys.monitoring.set_local_events(_TOOL, code, _EVENTS.NO_EVENTS)
+        if not _started:
+            sys.monitoring.set_events(_TOOL, _EVENTS.NO_EVENTS)
 
-    def _on_throw(_code: CodeType, _offset: int, _thrown: BaseException) -> None:
-        tracer = _started.get(threading.get_ident())
-        if tracer is not None:
-            tracer.enter(sys._getframe(1))
 
-    def _on_instruction(_code: CodeType, _offset: int) -> None:
-        tracer = _started.get(threading.get_ident())
-        if tracer is not None and tracer.covers(sys._getframe(1)):
-            tracer.on_instruction(sys._getframe(1))
+def _on_entry(_code: CodeType, _offset: int) -> object:
+    frame = sys._getframe(1)
+    tracer = _started.get(threading.get_ident())
+    if tracer is not None:
+        tracer.enter(frame)
+    for covers in tuple(_selections):
+        if covers(frame):
+            return None
+    return sys.monitoring.DISABLE
 
-    sys.monitoring.use_tool_id(_TOOL, "clussvc")
-    sys.monitoring.register_callback(_TOOL, _EVENTS.PY_START, _on_entry)
-    sys.monitoring.register_callback(_TOOL, _EVENTS.PY_RESUME, _on_entry)
-    sys.monitoring.register_callback(_TOOL, _EVENTS.PY_THROW, _on_throw)
-    sys.monitoring.register_callback(_TOOL, _EVENTS.INSTRUCTION, _on_instruction)
 
-else:
+def _on_throw(_code: CodeType, _offset: int, _thrown: BaseException) -> None:
+    tracer = _started.get(threading.get_ident())
+    if tracer is not None:
+        tracer.enter(sys._getframe(1))
 
-    class _ThreadState(ctypes.Structure):
-        """The start of ``PyThreadState`` in ``cpython/pystate.h``, which is the same in all releases of 3.11."""
 
-        _fields_ = (
-            ("links", ctypes.c_void_p * 3),
-            ("counters", ctypes.c_int * 7),
-            ("cframe", ctypes.c_void_p),
-            ("c_profilefunc", ctypes.c_void_p),
-            ("c_tracefunc", ctypes.c_void_p),
-            ("c_profileobj", ctypes.c_void_p),
-            ("c_traceobj", ctypes.c_void_p),
-        )
+def _on_instruction(_code: CodeType, _offset: int) -> None:
+    tracer = _started.get(threading.get_ident())
+    if tracer is not None and tracer.covers(sys._getframe(1)):
+        tracer.on_instruction(sys._getframe(1))
 
-    _REMOVE_RETRIES_MAX: Final = 1_000
-    _set_trace: Final = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.py_object)(
-        ("_PyEval_SetTrace", ctypes.pythonapi)
-    )
 
-    class _Hooks:
-        """The trace function of one thread and of its frames."""
-
-        def install(self, state: int, _covers: Selection) -> None:
-            _set_trace(state, _TRAMPOLINE, _trace)
-
-        def has(self, frame: FrameType) -> bool:
-            return frame.f_trace is _trace
-
-        def add(self, frame: FrameType) -> None:
-            frame.f_trace_opcodes = True
-            frame.f_trace = _trace
-
-        def remove(self) -> None:
-            # Python refuses this while another thread's change is in an audit hook. The lock does not exclude that,
-            # because Python removes a trace function by itself when it raises an exception.
-            for _ in range(_REMOVE_RETRIES_MAX):
-                try:
-                    sys.settrace(None)
-                except RuntimeError:
-                    time.sleep(0.001)
-                else:
-                    return
-            sys.settrace(None)
-
-    def _trace(frame: FrameType, event: str, _argument: object) -> None:
-        tracer = _started.get(threading.get_ident())
-        if tracer is None:
-            return
-        if event == "call":
-            tracer.enter(frame)
-        elif event == "opcode":
-            tracer.on_instruction(frame)
-
-    def _find_trampoline() -> int:
-        """Return the address of the C function through which ``sys.settrace`` calls a Python function."""
-        state = _ThreadState.from_address(_own_state())
-        previous = sys.gettrace()
-        sys.settrace(_trace)
-        try:
-            assert state.c_traceobj == id(_trace), "PyThreadState has an unknown layout"
-            return int(state.c_tracefunc)
-        finally:
-            sys.settrace(previous)
-
-    _TRAMPOLINE: Final = _find_trampoline()
+sys.monitoring.use_tool_id(_TOOL, "clussvc")
+sys.monitoring.register_callback(_TOOL, _EVENTS.PY_START, _on_entry)
+sys.monitoring.register_callback(_TOOL, _EVENTS.PY_RESUME, _on_entry)
+sys.monitoring.register_callback(_TOOL, _EVENTS.PY_THROW, _on_throw)
+sys.monitoring.register_callback(_TOOL, _EVENTS.INSTRUCTION, _on_instruction)

@@ -5,12 +5,9 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def in_thread(name: str, function: Callable[[], T]) -> Future[T]:
+def in_thread[T](name: str, function: Callable[[], T]) -> Future[T]:
     """Call a function in a new thread. Unlike that of an executor, it does not keep the process from exiting."""
     outcome: Future[T] = Future()
 

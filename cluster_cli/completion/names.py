@@ -42,7 +42,7 @@ class Names:
                 self.target, socket_path=self._socket_path, call_timeout_s=TIMEOUT_S, plain=True
             )
             return self._client.send(query)
-        except (ClusterError, CommandRefused):
+        except ClusterError, CommandRefused:
             return []
 
     def of(self, kind: str) -> list[str]:

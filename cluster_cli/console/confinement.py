@@ -71,14 +71,6 @@ def confined(socket_path: str, directory: Path | None) -> Iterator[None]:
 @functools.cache
 def _install_hook() -> None:
     sys.addaudithook(_audit)
-    if sys.version_info < (3, 12):  # It does not report a new thread, which would not be confined.
-        start = threading.Thread.start
-
-        def audited_start(self: threading.Thread) -> None:
-            _audit("_thread.start_new_thread", ())
-            start(self)
-
-        threading.Thread.start = audited_start  # type: ignore[method-assign]
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:

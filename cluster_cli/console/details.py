@@ -60,7 +60,7 @@ def _repeats(form: dict[str, Any], offered: Sequence[dict[str, Any]]) -> bool:
 def _has_replicas(session: PageSession, kind: str, name: str) -> bool:
     try:
         return kind == "group" and bool(session.call(replica_requests.describe(name)))
-    except (CommandRefused, CommandFailed):
+    except CommandRefused, CommandFailed:
         return False
 
 

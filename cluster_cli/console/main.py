@@ -127,7 +127,7 @@ class Console:
             return _refusal(501, "Only GET and POST are supported.")
         try:
             return _json(*self._post(request))
-        except (ValueError, TypeError, KeyError, RecursionError):
+        except ValueError, TypeError, KeyError, RecursionError:
             return _refusal(400, "The request is malformed.")
 
     def _post(self, request: Request) -> Answer:
@@ -229,7 +229,7 @@ class Console:
                 session.checked_s = self.used_s
             with self._slots.held_by(session.who):
                 answer = api.answer(self._settings["socket"], session.id, address, request)
-        except (TimeoutError, TooManyAttempts):
+        except TimeoutError, TooManyAttempts:
             return 503, {"error": "Too many pages are open on this node; use another node."}
         except (CommandRefused, CommandFailed) as refused:
             ended = refused.report.code == "session-ended"

@@ -111,7 +111,7 @@ def _check_with_pam(account: str, password: str | None, address: str) -> str | N
             return None if status else str(handle.get_item(pamela.PAM_USER))
         finally:
             pamela.PAM_END(handle, status)
-    except (pamela.PAMError, UnicodeError):
+    except pamela.PAMError, UnicodeError:
         return None
     finally:
         _pam_lock.release()

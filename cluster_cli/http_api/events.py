@@ -66,7 +66,7 @@ class EventStream:
         response.set_header("X-Accel-Buffering", "no")  # By default nginx holds a response back.
         response.stream = stream
 
-    def _stream(self, client: Client, wanted: StreamParameters, *, resumes: bool) -> Generator[bytes, None, None]:
+    def _stream(self, client: Client, wanted: StreamParameters, *, resumes: bool) -> Generator[bytes]:
         """Yield nothing once the stream is open, and then its messages. Errors before that get an HTTP status."""
         only = Selection(object=wanted.object or "", kind=wanted.kind, level=wanted.level)
         with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
@@ -80,7 +80,7 @@ class EventStream:
                 yield _message("event: error", from_service(problem).body)
 
 
-def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generator[bytes, None, None]:
+def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generator[bytes]:
     # An id without data moves the client's position, but is not an event.
     yield f"id: {cursor}\nretry: {RETRY_MS}\n\n".encode()
     polls_without_quorum = 0

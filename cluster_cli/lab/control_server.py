@@ -58,7 +58,7 @@ class ControlServer:
                 with client.makefile() as lines:
                     action, *words = json.loads(lines.readline())
                 client.sendall(json.dumps(self._respond(action, words)).encode() + b"\n")
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 return  # The client was interrupted.
 
     def _respond(self, action: str, words: Sequence[str]) -> Response:

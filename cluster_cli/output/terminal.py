@@ -47,6 +47,6 @@ def size(stream: TextIO) -> tuple[int, int]:
     """Return the columns and lines of the terminal; 80 by 24 if the stream is none."""
     try:
         columns, lines = os.get_terminal_size(stream.fileno())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 80, 24
     return columns or 80, lines or 24

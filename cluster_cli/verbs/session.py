@@ -82,7 +82,7 @@ class LinuxSession(ProgramSession):
                     self.target, socket_path=self.socket_path, call_timeout_s=DETAIL_TIMEOUT_S, plain=True
                 ) as client:
                     return str(client.wait_for(operation, name, limit_s=0)["why"])
-            except (ClusterError, CommandRefused):
+            except ClusterError, CommandRefused:
                 return ""  # The command's own connection reports such a failure.
 
         self._progress.detail = detail

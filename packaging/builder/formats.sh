@@ -60,11 +60,8 @@ build_rpm() {
 }
 
 build_bundle() {
-    local name=clussvc-$version-offline-x86_64 each
+    local name=clussvc-$version-offline-x86_64
     say "Building the offline bundle ..."
-    for each in 3.11 3.12 3.13 3.14; do
-        [[ $each == "$python_version" ]] || fetch_dependencies $each
-    done
     mkdir "$work/$name"
     cp -r "$made"/*.{deb,rpm} "$work/wheels" docs/getting-started/installation.md "$work/$name"
     (cd "$work/$name" && sha256sum -- *.* wheels/* >"$work/sums" && mv "$work/sums" SHA256SUMS)

@@ -8,7 +8,6 @@ fetch_python() {
     say "Fetching the bundled Python ..."
     quietly micromamba create --yes --no-rc --always-copy --prefix "$work/python" --relocate-prefix $installed \
         --file packaging/builder/python-x86_64.lock
-    python_version=$(sed -n 's|.*/python-\(3\.[0-9]*\)\..*|\1|p' packaging/builder/python-x86_64.lock)
 }
 
 build_tree() {
@@ -74,7 +73,7 @@ add_libraries() {
 
 add_product() {
     local program
-    fetch_dependencies "$python_version"
+    fetch_dependencies
     run_pip install "${wheel_options[@]}" --no-compile --target "$site" "$work"/wheel-x86_64/*.whl
     mkdir -p "$tree/usr/bin"
     for program in clussvc cluster nlb wlbs; do

@@ -46,20 +46,18 @@ build_wheel() {
         fail "the wheel for $1 needs a newer C library than 2.$glibc_minor; build it on Debian 12"
 }
 
-fetch_dependencies() { # Collects in $work/wheels the locked dependencies for the given version of Python.
+fetch_dependencies() { # Collects in $work/wheels the locked dependencies.
     local minor wheel platforms=(--platform manylinux2014_x86_64)
     for minor in $(seq 17 $glibc_minor); do platforms+=(--platform "manylinux_2_${minor}_x86_64"); done
     # PySyncObj publishes no wheel.
-    if [[ ! -d $work/wheels ]]; then
-        sed -n '/^pysyncobj==/,/[^\\]$/p' $checksums >"$work/pysyncobj.txt"
-        run_pip wheel --no-deps --no-build-isolation --requirement "$work/pysyncobj.txt" --wheel-dir "$work/wheels"
-    fi
-    run_pip download --python-version "$1" "${platforms[@]}" --only-binary :all: --constraint requirements.lock \
+    sed -n '/^pysyncobj==/,/[^\\]$/p' $checksums >"$work/pysyncobj.txt"
+    run_pip wheel --no-deps --no-build-isolation --requirement "$work/pysyncobj.txt" --wheel-dir "$work/wheels"
+    run_pip download --python-version "$python_version" "${platforms[@]}" --only-binary :all: --constraint requirements.lock \
         --find-links "$work/wheels" --dest "$work/wheels" "$work"/wheel-x86_64/*.whl
     # pip's own check would also demand checksums of the two wheels that were built here.
     for wheel in "$work"/wheels/*; do
         [[ ${wheel##*/} =~ ^(clussvc|pysyncobj)- ]] || grep -q "$(sha256sum <"$wheel" | cut -c-64)" $checksums ||
             fail "the checksum of ${wheel##*/} is not in $checksums; if the dependencies have changed, run script/lock"
     done
-    wheel_options=(--python-version "$1" "${platforms[@]}" --only-binary :all: --no-index --find-links "$work/wheels")
+    wheel_options=(--python-version "$python_version" "${platforms[@]}" --only-binary :all: --no-index --find-links "$work/wheels")
 }

@@ -67,7 +67,7 @@ def find_entry(path: str | Path) -> Entry | None:
     """Return the entry for a path, or None if it does not exist."""
     try:
         entry = entry_of(os.lstat(path))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     # As root, SQLite sets the owner of a WAL whenever it opens one, so every snapshot would count as a change.
     return entry._replace(changed_ns=entry.modified_ns) if str(path).endswith("-wal") else entry
@@ -133,7 +133,7 @@ def last_scan() -> Scan:
     """Return the stored scan, or an empty one."""
     try:
         began_ns, entries, databases = read_json(STATE / "scan")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Scan(0, {}, [])
     return Scan(began_ns, {name: Entry(*fields) for name, fields in entries.items()}, databases)
 

@@ -19,7 +19,7 @@ def words_for_grammar(line: Sequence[str]) -> tuple[str, ...] | None:
     context = click.Context(main, **main.context_settings)
     try:
         click.Command.parse_args(main, context, list(line))
-    except (click.UsageError, click.exceptions.Exit):
+    except click.UsageError, click.exceptions.Exit:
         return None
     return context.params["words"]
 

@@ -63,6 +63,6 @@ def _applied_index(node: Node) -> int | None:
     try:
         with connect(socket_path=str(node.socket), call_timeout_s=CATCH_UP_TIMEOUT_S, plain=True) as client:
             status = client.call_once("Cluster", "status")
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         return None
     return status["index"] if status["holds_quorum"] else None

@@ -416,7 +416,7 @@ class World:
         name = f"joiner-{next(self._joiners)}"
         addresses = tuple(f"10.{2 * net + 1}.0.{len(self.nodes)}" for net in range(self.network.networks))
 
-        def admission() -> Generator[Update, Report | None, None]:
+        def admission() -> Generator[Update, Report | None]:
             if (yield self.token(f"t-{name}")) is None:
                 yield self.admission(f"t-{name}", name, addresses)
 

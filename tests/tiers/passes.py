@@ -36,7 +36,7 @@ def read(root: Path) -> dict[str, Pass]:
     for number, line in enumerate((root / RECORD).read_text().splitlines(), 1):
         try:
             entries.append(Pass(**json.loads(line)))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise SystemExit(f"test: line {number} of {RECORD} is not a pass; delete that line") from None
     entries.sort(key=lambda entry: entry.date)
     return {entry.suite: entry for entry in entries}

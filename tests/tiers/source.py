@@ -50,7 +50,7 @@ def _clean_commit(root: Path) -> str | None:
         if _git(root, "status", "--porcelain", "--untracked-files=normal", "--", f":!{RECORD}", f":!{PAGE}"):
             return None
         return _git(root, "rev-parse", "--short=8", "HEAD")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return None
 
 

@@ -129,7 +129,6 @@ SUITES = (
         script_defaults=("--exitfirst", "tests/machines/test_self_fencing.py"),  # The tests build on each other.
     ),
     _scripted("hosts", "the .deb on two emulated Debian 13 machines with SELinux", 45),
-    _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", 21, records_tests=False),
     _on_debian_13("distribution", "default", 15),
     _on_debian_13("distribution-system", "system", 40),
     _simulated("mutations", "known bugs that the simulator must catch", 24),

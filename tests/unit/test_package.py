@@ -36,7 +36,7 @@ def wheel(tmp_path_factory):
 def test_wheel_contains_scripts_unit_and_manual(wheel):
     names = zipfile.ZipFile(wheel).namelist()
 
-    assert "-cp311-abi3-" in wheel.name, "one build for every later Python"
+    assert "-cp315-abi3-" in wheel.name, "one build for every later Python"
     for wanted in (
         "resource_scripts/web_server.py",
         "cluster_cli/lab/demo.py",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from clussvc.model import reports
 from clussvc.model.reports import Report
@@ -15,12 +15,10 @@ class _Named(Protocol):
     def name(self) -> str: ...
 
 
-T = TypeVar("T", bound=_Named)
-
 _QUOTE_MARKS = "".join({mark for pair in QUOTES for mark in pair})
 
 
-def resolve_name(name: str, lookup: Callable[[str], T | None], objects: Iterable[T]) -> T | None:
+def resolve_name[T: _Named](name: str, lookup: Callable[[str], T | None], objects: Iterable[T]) -> T | None:
     """Find an object by its exact name, or else by a name that looks the same. ``lookup`` also accepts ids."""
     found = lookup(name)
     if found is not None:

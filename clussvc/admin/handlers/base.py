@@ -9,7 +9,7 @@ import contextlib
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any, ClassVar, Final, Self, TypeVar, cast
+from typing import Any, ClassVar, Final, Self, cast
 
 from clussvc import api
 from clussvc.admin import guard
@@ -68,9 +68,6 @@ _BATCH_METHODS: Final = ("change_many", "apply", "undo")
 """Methods that consist of other changes, and so cannot be part of a batch."""
 
 
-R = TypeVar("R")
-
-
 class Refused(Exception):
     """Raised in a handler to send a report to the client."""
 
@@ -86,7 +83,7 @@ class BadArgument(Refused):
         super().__init__(reports.bad_argument(template, **fields))
 
 
-def raise_if_refused(result: R | Report) -> R:
+def raise_if_refused[R](result: R | Report) -> R:
     """Return the result of a check or a conversion. Raises Refused if it is a report."""
     if isinstance(result, Report):
         raise Refused(result)
@@ -171,7 +168,7 @@ class Handler:
         if self.transfers is not None:
             self.transfers.admission.end_turn()
 
-    def invoke(self, method: Callable[[], R]) -> R:
+    def invoke[R](self, method: Callable[[], R]) -> R:
         """Run the method that handles a query or a change."""
         return method()
 

@@ -59,7 +59,7 @@ class ConsoleAccess(Handler):
         self._require_console()
         try:
             what = "an unknown link" if account is None else f"a password for {pwd.getpwnam(account).pw_name}"
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             # Do not log the name: it may be a password typed into the wrong field.
             what = "a password for an unknown account"
         self._refused_sign_in(what, address)

@@ -28,7 +28,7 @@ import functools
 import inspect
 import logging
 from collections.abc import Callable
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, Final, cast
 
 import Pyro5.server
 import structlog
@@ -65,19 +65,16 @@ _NOT_FOR_TOKENS: Final = Report(
     message="An API token cannot obtain other credentials or a backup. Use a certificate, or work on a node.",
 )
 
-P = ParamSpec("P")
-R = TypeVar("R")
-H = TypeVar("H", bound=Handler)
 Exposed = Callable[..., Plain]
 """A method as Pyro5 calls it: with arguments that are not checked yet, and with an answer of the wire format."""
 
 
-def answers(declared: QueryType[P, R]) -> Callable[[Callable[Concatenate[H, P], R]], Exposed]:
+def answers[H: Handler, **P, R](declared: QueryType[P, R]) -> Callable[[Callable[Concatenate[H, P], R]], Exposed]:
     """Expose a method as the handler of a query."""
     return _exposed(declared)
 
 
-def makes(
+def makes[H: Handler, **P](
     declared: ChangeType[P],
 ) -> Callable[[Callable[Concatenate[H, P], Update | DeferredUpdate | Fenced]], Exposed]:
     """Expose a method as the handler of a change. The update that it returns is executed with the request id."""
@@ -194,7 +191,7 @@ def _refuse_forgotten_id(
         return
     try:
         checked_arguments(declared, (request, *args), kwargs)
-    except (Refused, ClusterError):
+    except Refused, ClusterError:
         return
     raise BadArgument(
         "{method}: {request!r} looks like the argument {parameter}, but a change takes a request id first. Nothing was"

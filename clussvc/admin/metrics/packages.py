@@ -6,7 +6,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from types import ModuleType
-from typing import Final, TypeVar
+from typing import Final
 
 from prometheus_client.core import Metric
 
@@ -18,8 +18,6 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.figures import Sample, running_on
-
-T = TypeVar("T")
 
 EXPORTER_LIMIT_S: Final = 1.0
 
@@ -35,7 +33,7 @@ def exporters(packages: Packages, config: Config) -> list[Manifest]:
     return [manifest for manifest in in_use if discovery.has_part(manifest, "exporter")]
 
 
-def ask_exporter(manifest: Manifest, question: Callable[[ModuleType], T]) -> T:
+def ask_exporter[T](manifest: Manifest, question: Callable[[ModuleType], T]) -> T:
     """Call a package's exporter. Raises what it raises, or ClusterError."""
     exporter = guard.load(manifest, f"{manifest.package}.exporter", wait_s=EXPORTER_LIMIT_S)
     return guard.call(manifest, lambda: question(exporter), limit_s=EXPORTER_LIMIT_S)

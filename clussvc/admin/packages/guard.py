@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from types import FrameType, ModuleType
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from clussvc.admin.packages.discovery import broken
 from clussvc.admin.packages.manifest import Manifest
@@ -27,8 +27,6 @@ from clussvc.api.engine.cluster import Cancelled, Interrupted
 from clussvc.model.errors import error_text, exception_text
 from clussvc.system import masking
 from clussvc.system.thread_tracer import ThreadTracer
-
-T = TypeVar("T")
 
 IMPORT_LIMIT_S = 15.0
 SILENCE_LIMIT_S = 20.0
@@ -51,7 +49,7 @@ class _GivenUp(BaseException):
     """The refusal of a request from a call that was given up. It is not an Exception, so that the call ends."""
 
 
-class _Call(threading.Thread, Generic[T]):
+class _Call[T](threading.Thread):
     """Runs a function of a package, and keeps its outcome."""
 
     def __init__(self, manifest: Manifest, function: Callable[[], T]) -> None:
@@ -173,7 +171,7 @@ def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
     raise broken(manifest, f"cannot import {module}: {problem}")
 
 
-def call(manifest: Manifest | None, function: Callable[[], T], *, limit_s: float | None = None) -> T:
+def call[T](manifest: Manifest | None, function: Callable[[], T], *, limit_s: float | None = None) -> T:
     """Call code of a package, or our own if there is no manifest. Raises what the code raises, or ClusterError."""
     if manifest is None or manifest.is_built_in:
         with jobs_of(""):

@@ -39,7 +39,7 @@ def unpack(packed: bytes) -> Plain:
     text = zlib.decompress(packed)
     try:
         arguments: Plain = json_steps.decode(text)
-    except (ClusterError, ValueError):
+    except ClusterError, ValueError:
         arguments = json.loads(text)  # An earlier release, with its higher limits, has started the operation.
     return arguments
 

@@ -11,7 +11,7 @@ from typing import Any, Concatenate
 from clussvc import api
 from clussvc.api.engine.cluster import Cluster, Connection, Failed
 from clussvc.api.engine.run import Run
-from clussvc.api.requests import Change, Declaration, P, StartType
+from clussvc.api.requests import Change, Declaration, StartType
 from clussvc.model.operations import Lock
 from clussvc.model.security.risks import Risk
 
@@ -99,7 +99,7 @@ class Kind:
     ``clean_up(run)`` reverts temporary changes. It runs last, however the operation ends.
     """
 
-    def __init__(
+    def __init__[**P](
         self,
         declared: StartType[P],
         plan: Callable[Concatenate[Planner, P], Plan],

@@ -11,17 +11,15 @@ from collections.abc import Mapping
 from dataclasses import is_dataclass
 from enum import Enum
 from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, Union, cast, get_args, get_origin, get_type_hints
+from typing import TYPE_CHECKING, Any, Union, cast, get_args, get_origin, get_type_hints
 
 from clussvc.api.requests import Change, Plain, plain
 
 if TYPE_CHECKING:
     from clussvc.api.engine.run import Run
 
-T = TypeVar("T")
 
-
-def from_json(cls: type[T], value: Mapping[str, Any]) -> T:
+def from_json[T](cls: type[T], value: Mapping[str, Any]) -> T:
     """Build a dataclass from a JSON object. Raises TypeError or ValueError if it does not fit."""
     return cast("T", _convert(cls, value))
 
@@ -31,7 +29,7 @@ def to_json(value: object) -> Plain:
     return cast("Plain", plain(value))
 
 
-class StateStore(Generic[T]):
+class StateStore[T]:
     """Loads and saves those keys of an operation's state that one frozen dataclass declares."""
 
     def __init__(self, cls: type[T]) -> None:
@@ -65,7 +63,7 @@ class StateStore(Generic[T]):
         return {key: value for key, value in self.encode(state).items() if value != saved.get(key)}
 
 
-class WholeStateStore(StateStore[T]):
+class WholeStateStore[T](StateStore[T]):
     """A store whose keys are always saved together, and in which None is an empty object."""
 
     def decode(self, saved: Plain) -> T:

@@ -119,7 +119,7 @@ class GroupRow(_Stateful):
     resources: int
     type: str
     instance_of: str | None
-    instances: list["GroupRow"]
+    instances: list[GroupRow]
     warnings: NotRequired[list[str]]
     health: NotRequired[str]
     problems: NotRequired[list[ProblemRow]]
@@ -148,7 +148,7 @@ class ResourceRow(_Stateful):
     maintenance: bool
     restarts_in_period: int | None
     instance_of: str | None
-    instances: list["ResourceRow"]
+    instances: list[ResourceRow]
     moving: bool
     implied_dependencies: NotRequired[dict[str, str]]
     alternatives: NotRequired[str]

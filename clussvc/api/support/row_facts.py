@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar, cast
-
-Row = TypeVar("Row", bound=Mapping[str, Any])
+from typing import Any, cast
 
 
-def with_row_facts(row: Row) -> Row:
+def with_row_facts[Row: Mapping[str, Any]](row: Row) -> Row:
     """Return the row with the key ``facts``, if one of its texts has a fact. Its instances have their own."""
     from clussvc.model.facts.texts import facts_of  # Clients import this module too, and most never need that one.
 
@@ -16,7 +14,7 @@ def with_row_facts(row: Row) -> Row:
     return cast(Row, {**row, "facts": facts}) if facts or row.get("facts") else row
 
 
-def with_text_facts(row: Row) -> Row:
+def with_text_facts[Row: Mapping[str, Any]](row: Row) -> Row:
     """Return a received row whose texts are facts again."""
     from clussvc.model.facts.texts import with_facts
 

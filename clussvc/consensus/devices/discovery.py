@@ -112,7 +112,7 @@ def _block_bytes(number: tuple[int, int], sys: Path) -> int:
     """Return the size of a block device, or 0 if the kernel does not report it."""
     try:
         return int((sys / "dev" / "block" / "{}:{}".format(*number) / "size").read_text()) * 512
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 
@@ -167,7 +167,7 @@ def _signature(path: str) -> str:
         found = subprocess.run(
             ["blkid", "-p", "-o", "export", path], capture_output=True, text=True, check=False, timeout=TOOL_TIMEOUT_S
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return signature_of(found.stdout)
 
@@ -214,7 +214,7 @@ def candidates() -> tuple[DeviceFacts, ...]:
             timeout=TOOL_TIMEOUT_S,
         )
         listed = json.loads(found.stdout)["blockdevices"]
-    except (OSError, ValueError, KeyError, subprocess.TimeoutExpired):
+    except OSError, ValueError, KeyError, subprocess.TimeoutExpired:
         return ()
     free = [examine(stable_name(each.path)) for each in shared_disks(listed)]
     return tuple(each for each in free if not each.used_by and not each.signature)

@@ -13,7 +13,7 @@ import errno
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.consensus.devices.block_device import ExclusiveDevice
 from clussvc.consensus.devices.iscsi import TEMPORARY_KEY_BIT
@@ -25,8 +25,6 @@ from clussvc.system.storage.multipath.gate import path_faults
 from clussvc.system.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
 from clussvc.system.storage.multipath.registration import is_registered, preempt
 from clussvc.system.storage.protocols import scsi
-
-T = TypeVar("T")
 
 PATIENCE_S: Final = 0.1
 """How long a request may take before the paths are compared, and how much later than another a path may answer."""
@@ -203,7 +201,7 @@ class MultipathDevice(ExclusiveDevice):
 
     # --- Choosing a path ----------------------------------------------------------------------------------------------
 
-    def _query(self, request: Callable[[DiskPath], T], size: int = 0) -> T:
+    def _query[T](self, request: Callable[[DiskPath], T], size: int = 0) -> T:
         """Make a request that changes nothing, and can therefore be left behind on a silent path."""
 
         def attempt(path: DiskPath) -> T:
@@ -212,7 +210,7 @@ class MultipathDevice(ExclusiveDevice):
 
         return self._on_some_path(attempt)
 
-    def _on_some_path(self, attempt: Callable[[DiskPath], T]) -> T:
+    def _on_some_path[T](self, attempt: Callable[[DiskPath], T]) -> T:
         """Try the current path, and after an OSError each other path that answers."""
         failure, tried = OSError(errno.EIO, "none of its paths answers"), set[str]()
         with self._converted_errors():
@@ -238,7 +236,7 @@ class MultipathDevice(ExclusiveDevice):
         except OSError as error:
             raise self._failure(error) from error
 
-    def _better_path(self, call: Call[T], size: int) -> DiskPath | None:
+    def _better_path[T](self, call: Call[T], size: int) -> DiskPath | None:
         """Wait until the call has finished, or return another path that answers while the call's path does not."""
         patience_s, own = self._patience_s + size / BYTES_PER_S_MIN, None
         while not call.wait(patience_s):

@@ -31,7 +31,7 @@ def decode_record(data: bytes) -> dict[str, Any]:
         return {}
     try:
         record = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return record if isinstance(record, dict) else {}
 

@@ -294,7 +294,7 @@ def signed_by(certificate: bytes, authority: bytes) -> bool:
     """Return whether ``authority`` (PEM) signed ``certificate`` (PEM)."""
     try:
         x509.load_pem_x509_certificate(certificate).verify_directly_issued_by(x509.load_pem_x509_certificate(authority))
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 

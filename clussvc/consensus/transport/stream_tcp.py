@@ -572,7 +572,7 @@ class StreamTransport:
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
                 connection = await TlsConnection.secure(plain, self._server_tls, server_side=True)
-        except (OSError, ssl.SSLError, TimeoutError):
+        except OSError, ssl.SSLError, TimeoutError:
             self._count("refused.handshake")
             return
         try:
@@ -582,7 +582,7 @@ class StreamTransport:
                 await self._serve_anonymous(connection)
         except ClusterError as error:
             self._count(f"refused.{error.code}")
-        except (OSError, ssl.SSLError, TimeoutError):
+        except OSError, ssl.SSLError, TimeoutError:
             self._count("connection.lost")
         finally:
             connection.close()

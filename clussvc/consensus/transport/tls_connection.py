@@ -14,14 +14,12 @@ import ssl
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.consensus.transport.sockets import tune
 
 RECORD_BYTES: Final = 16 * 1024
 """The largest TLS record. Reading this much leaves no decrypted data in OpenSSL, where the loop would not notice it."""
-
-T = TypeVar("T")
 
 
 class TlsConnection:
@@ -100,7 +98,7 @@ class TlsConnection:
         """Return the next received bytes, or no bytes at the end of the stream. Raises OSError."""
         return await self.read_until(lambda data: data)
 
-    async def read_until(self, handle: Callable[[bytes], T | None]) -> T:
+    async def read_until[T](self, handle: Callable[[bytes], T | None]) -> T:
         """Pass received bytes to ``handle`` until it returns a result. No bytes mean the end of the stream.
 
         Raises OSError, or whatever ``handle`` raises.
@@ -110,7 +108,7 @@ class TlsConnection:
             try:
                 with self._lock:
                     data = self._socket.recv(RECORD_BYTES)
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            except ssl.SSLWantReadError, ssl.SSLWantWriteError:
                 return None
             return handle(data)
 
@@ -162,7 +160,7 @@ class TlsConnection:
         try:
             # After a refusal OpenSSL must be offered the same bytes again, so they stay first in the queue.
             count = self._socket.send(self._unsent[0])
-        except (ssl.SSLWantWriteError, ssl.SSLWantReadError):
+        except ssl.SSLWantWriteError, ssl.SSLWantReadError:
             return False
         except OSError as error:
             self._failure = error
@@ -174,7 +172,7 @@ class TlsConnection:
             self._unsent.popleft()
         return True
 
-    async def _until(
+    async def _until[T](
         self,
         attempt: Callable[[], T | None],
         watch: Callable[[int, Callable[[], None]], object],

@@ -111,7 +111,7 @@ class ReceivedLists:
         """Process a message of an authenticated node, and return the reply."""
         try:
             message = _decode(data)
-        except (ValueError, struct.error):
+        except ValueError, struct.error:
             return REFUSED
         tracked = self._addresses.get(message.address)
         owner = self._node if message.is_handover else sender

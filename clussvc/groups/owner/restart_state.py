@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from clussvc.groups.resources.monitor_pool import MonitorState, SavedMonitors
 from clussvc.groups.resources.restart_policy import RestartBackoff
@@ -37,7 +37,6 @@ class RestartState:
     """Why running resources do not serve, by key. Their monitors report only changes."""
 
 
-_T = TypeVar("_T", MonitorState, LocalResource, RestartBackoff, LocalFailure)
 _RESOURCE_TIMES: Final = (
     "terminate_again_ms",
     "retry_at_ms",
@@ -57,7 +56,7 @@ def on_other_clock(state: RestartState, lead_ms: int) -> RestartState:
     def moved(at_ms: int) -> int:
         return max(at_ms + lead_ms, 1) if at_ms > 0 else at_ms  # 0 and -1 mean "never".
 
-    def with_moved(value: _T, *names: str) -> _T:
+    def with_moved[T: (MonitorState, LocalResource, RestartBackoff, LocalFailure)](value: T, *names: str) -> T:
         times: dict[str, Any] = {name: moved(at_ms) for name in names if (at_ms := getattr(value, name)) is not None}
         return replace(value, **times)
 

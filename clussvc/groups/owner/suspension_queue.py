@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar
 
 from clussvc.model.ids import RequestId
 from clussvc.model.settings import GROUPS_MAX
@@ -13,26 +12,24 @@ QUEUED_MAX = 2 * GROUPS_MAX
 
 PER_ENTRY_MAX = 200
 
-_T = TypeVar("_T")
 
-
-class SuspensionQueue(Generic[_T]):
+class SuspensionQueue[T]:
     """A batch keeps its request id until the log answers, so that a repeated proposal adds its events once."""
 
     def __init__(self) -> None:
-        self._waiting: list[_T] = []
-        self._batch: tuple[_T, ...] = ()
+        self._waiting: list[T] = []
+        self._batch: tuple[T, ...] = ()
         self.request: RequestId | None = None
 
     def __bool__(self) -> bool:
         return bool(self._batch or self._waiting)
 
-    def extend(self, ended: Iterable[_T]) -> None:
+    def extend(self, ended: Iterable[T]) -> None:
         """Queue these items."""
         self._waiting += ended
         del self._waiting[QUEUED_MAX:]
 
-    def batch(self) -> tuple[_T, ...]:
+    def batch(self) -> tuple[T, ...]:
         """Return the items to propose."""
         if not self._batch:
             self._batch, self._waiting = tuple(self._waiting[:PER_ENTRY_MAX]), self._waiting[PER_ENTRY_MAX:]

@@ -11,15 +11,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.migrations.sentences import groups, nodes, replicas, resources
 from clussvc.migrations.sentences.sentence import Wording
 from clussvc.model.facts.fact import Fact, is_same_text
 from clussvc.model.facts.texts import with_texts
 from clussvc.model.records import Record
-
-T = TypeVar("T")
 
 _SUBJECTS: Final = (resources, replicas, nodes, groups)
 _BY_PLACE: Final[dict[str, list[Wording]]] = defaultdict(list)
@@ -61,7 +59,7 @@ def write_text(text: str) -> str:
     return str(text)
 
 
-def as_of_level_4(value: T, previous: object = None) -> T:
+def as_of_level_4[T](value: T, previous: object = None) -> T:
     """Return the value with the texts that 0.5.0 would have, and with the facts that those texts tell.
 
     The parts that it shares with ``previous`` have been translated already.
@@ -78,7 +76,7 @@ def _translated(text: str, place: str) -> str:
     return text if type(translated) is type(text) is str and translated == text else translated
 
 
-def with_texts_read(value: T) -> T:
+def with_texts_read[T](value: T) -> T:
     """Return a message that a monitor of 0.5.0 may have sent, with the facts of its plain texts."""
     return with_texts(value, lambda text, place: text if isinstance(text, Fact) else read_text(text, place))
 

@@ -40,7 +40,7 @@ def needs_conversion(file: NodeConfig, bootstrap: Bootstrap) -> bool:
         return True
     try:
         level = _first_level(file, bootstrap)
-    except (ClusterError, OSError, msgspec.MsgspecError):
+    except ClusterError, OSError, msgspec.MsgspecError:
         return False
     return level is not None and level < LEVEL_MIN
 
@@ -55,7 +55,7 @@ def has_earlier_database(file: NodeConfig) -> bool:
                 return True
             row = database.execute("SELECT \"values\" FROM later_fields WHERE section = 'cluster'").fetchone()
             return row is None or msgspec.json.decode(row[0], type=_Level).level < LEVEL_MIN
-    except (sqlite3.Error, msgspec.MsgspecError):
+    except sqlite3.Error, msgspec.MsgspecError:
         return False
 
 

@@ -22,14 +22,13 @@ numbers and flags. Released codes and field names never change, and a new field 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Annotated, Any, ClassVar, Final, Self, TypeVar, dataclass_transform
+from typing import Annotated, Any, ClassVar, Final, Self, dataclass_transform
 
 Text = Annotated[str, "text"]
 """A fact, or plain text that no code reads. Only a field with this type keeps its fact when it is stored or sent."""
 Output = Annotated[str, "output"]
 """A field of a fact that may quote a program, and that is therefore withheld from callers who may not read logs."""
 
-F = TypeVar("F", bound="Fact")
 
 DECLARED: Final[dict[str, type[Fact]]] = {}
 """The classes that have been imported, by code."""
@@ -108,7 +107,7 @@ class Fact(str):
         return _made, (type(self), str(self), vars(self))
 
 
-def _made(cls: type[F], text: str, values: Mapping[str, Any]) -> F:
+def _made[F: "Fact"](cls: type[F], text: str, values: Mapping[str, Any]) -> F:
     fact = str.__new__(cls, text)
     vars(fact).update(values)
     return fact

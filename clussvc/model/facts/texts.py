@@ -9,11 +9,9 @@ from collections.abc import Callable, Mapping
 from copy import copy
 from dataclasses import fields, is_dataclass
 from functools import cache
-from typing import Any, TypeVar, get_args, get_type_hints
+from typing import Any, get_args, get_type_hints
 
 from clussvc.model.facts.fact import Fact, Text, fact_from_plain, fact_to_plain
-
-T = TypeVar("T")
 
 Rewrite = Callable[[str, str], str]
 """Takes a text and its place, such as ``Resource.detail``, and returns the text to use instead."""
@@ -21,7 +19,7 @@ Facts = Mapping[str, Any]
 """Facts as JSON values, by the path of their text, such as ``lines/3/detail``."""
 
 
-def with_texts(value: T, rewrite: Rewrite, previous: object = None) -> T:
+def with_texts[T](value: T, rewrite: Rewrite, previous: object = None) -> T:
     """Return the value with its texts rewritten; the same object if none has changed.
 
     Empty texts are skipped, and so are the parts that the value shares with ``previous``.
@@ -43,7 +41,7 @@ def facts_of(value: object) -> dict[str, Any]:
     return facts
 
 
-def with_facts(value: T, facts: Facts) -> T:
+def with_facts[T](value: T, facts: Facts) -> T:
     """Invert :func:`facts_of` for a decoded value. Raises ValueError if a fact is malformed."""
 
     def attach(text: str, _place: str, path: str) -> str:

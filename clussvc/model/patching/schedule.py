@@ -88,7 +88,7 @@ def parse_zone(name: str) -> tzinfo:
 
     try:
         return ZoneInfo(name)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise ValueError(f"there is no time zone {name[:60]!r}; name one such as Europe/Berlin") from None
 
 

@@ -99,7 +99,7 @@ def read_report(result: str) -> StoredReport:
     rows = stored.get("nodes", [])
     notes = decompress(stored["packed_notes"]) if stored.get("packed_notes") else [[]] * len(rows)
     return StoredReport(
-        nodes=tuple(map(_read_row, rows, notes)),
+        nodes=tuple(map(_read_row, rows, notes, strict=True)),
         groups=stored.get("groups", {}),
         failed=tuple((group, node) for group, node in stored.get("failed", ())),
         open_turn=_read_turn(stored.get("open_turn")),

@@ -90,7 +90,7 @@ class TaskRecord:
             fields = json.loads(str(values[RUNS]))
             runs = tuple(TaskRun(**{**run, "outcome": Outcome(run["outcome"])}) for run in fields["runs"])
             return cls(**{**fields, "runs": runs})
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             return _from_last_run(str(values.get(LAST_RUN, "")))
 
     @property

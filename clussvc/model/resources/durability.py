@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from clussvc.model.facts.replicas.exclusions import Delayed, NeverPromoted
 
@@ -14,8 +14,6 @@ DELAY_MAX_S: Final = 2_147_483
 """The limit of recovery_min_apply_delay."""
 STRICT_NODES_MIN: Final = 3
 """With this many nodes that can hold a synchronous replica, an unset ``Strict`` means strict mode."""
-
-Value = TypeVar("Value")
 
 
 class Values(Protocol):
@@ -69,7 +67,7 @@ def node_entries(values: Values, name: str) -> dict[str, str]:
     return {node.strip().casefold(): text.strip() for node, _, text in parts}
 
 
-def with_default_strict(values: Mapping[str, Value], data_nodes: int) -> dict[str, Value | int]:
+def with_default_strict[Value](values: Mapping[str, Value], data_nodes: int) -> dict[str, Value | int]:
     """Return the effective properties of a primary. ``data_nodes`` counts the primary's node too."""
     if values.get("Strict") is not None or values.get("Asynchronous") or data_nodes < STRICT_NODES_MIN:
         return dict(values)

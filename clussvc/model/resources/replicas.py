@@ -43,7 +43,7 @@ def _has_same_values(first: object, second: object) -> bool:
         same_fields = (_has_same_values(value, others.get(name)) for name, value in first.fields.items())
         return first.code == second.code and all(same_fields)
     if isinstance(first, tuple) and isinstance(second, tuple):
-        return len(first) == len(second) and all(map(_has_same_values, first, second))
+        return len(first) == len(second) and all(map(_has_same_values, first, second, strict=True))
     return first == second
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import asdict, dataclass, field
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 POSITION_LENGTH_MAX: Final = 400
 PROBLEM_LENGTH_MAX: Final = 160
@@ -100,20 +100,19 @@ class DataReport:
     lacks: tuple[str, ...] = ()
 
 
-Record = TypeVar("Record", FinalPosition, ReplicaReport, PrimaryRecord, DataReport)
-
-
 def encode_record(record: FinalPosition | ReplicaReport | PrimaryRecord | DataReport) -> str:
     """Return the value of the attribute."""
     given = {name: value for name, value in asdict(record).items() if value}
     return json.dumps(given, ensure_ascii=False, separators=(",", ":"))
 
 
-def decode_record(text: str, kind: type[Record]) -> Record | None:
+def decode_record[Record: (FinalPosition, ReplicaReport, PrimaryRecord, DataReport)](
+    text: str, kind: type[Record]
+) -> Record | None:
     """Return the record without the fields that this release does not know, or None if the text is no record."""
     try:
         items = json.loads(text).items()
-    except (ValueError, AttributeError, RecursionError):
+    except ValueError, AttributeError, RecursionError:
         return None
     default = kind()
     given: dict[str, Any] = {name: tuple(value) if isinstance(value, list) else value for name, value in items}

@@ -2,8 +2,7 @@
 
 One pass looks for conspicuous keys, and reads what follows each in every way in which a common format would. A wrong
 reading costs nothing, because it yields a text that no program prints. The patterns cannot match a text in several
-ways, and no text is read more than a fixed number of times. Groups are atomic and not possessive, because Python 3.11.2
-mismatches possessive groups.
+ways, and no text is read more than a fixed number of times.
 """
 
 from __future__ import annotations

@@ -9,12 +9,12 @@ from typing import Final, NamedTuple
 
 _ACTIONS: Final = frozenset(
     {
-        *("CALL", "CALL_KW", "CALL_FUNCTION_EX", "BEFORE_WITH", "IMPORT_NAME", "FOR_ITER", "BINARY_OP"),
+        *("CALL", "CALL_KW", "CALL_FUNCTION_EX", "IMPORT_NAME", "FOR_ITER", "BINARY_OP"),
         *("STORE_ATTR", "STORE_GLOBAL", "STORE_SLICE", "STORE_SUBSCR"),
         *("DELETE_ATTR", "DELETE_GLOBAL", "DELETE_SUBSCR"),
     }
 )
-_PADDING: Final = frozenset({"CACHE", "EXTENDED_ARG", "PRECALL"})
+_PADDING: Final = frozenset({"CACHE", "EXTENDED_ARG"})
 _UNIT_BYTES: Final = 2
 
 

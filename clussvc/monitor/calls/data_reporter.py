@@ -72,7 +72,7 @@ class _Start:
             return all(path.name == "lost+found" for path in self._directory.iterdir())
         except FileNotFoundError:
             return True
-        except (OSError, ClusterError):
+        except OSError, ClusterError:
             return False
 
     @property

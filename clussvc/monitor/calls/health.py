@@ -142,7 +142,7 @@ class ServerHealth:
         """Report a server as busy if it has dropped or ignored the check's connection, but has other clients."""
         try:
             idle_ms = idle_times_ms(ip_address(endpoint[0]), int(endpoint[1]))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         states = {_state_of(pid) for pid in self._pids()}
         if not idle_ms or "T" in states:

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
@@ -39,8 +39,6 @@ BUSY_RETRY_MS: Final = 50
 PROOF_RETRY_MS: Final = 200
 STALLED_MS: Final = 3_000
 """How long a problem, or a standstill before the final position, must last to be reported."""
-
-T = TypeVar("T")
 
 
 def new_reporter(slot: ResourceSlot) -> ReplicaReporter | None:
@@ -259,7 +257,7 @@ class ReplicaReporter:
     def _has(self, position: str) -> bool:
         return self._query(partial(self._instance.has_position, position), False)
 
-    def _query(self, query: Callable[[], T], on_error: T) -> T:
+    def _query[T](self, query: Callable[[], T], on_error: T) -> T:
         try:
             return query()
         except Exception as error:  # noqa: BLE001 -- the health check decides whether the replica has failed

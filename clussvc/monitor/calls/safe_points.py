@@ -10,12 +10,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from types import FrameType
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.monitor.calls import bytecode
 from clussvc.system.syscalls import monotonic_ms
-
-T = TypeVar("T")
 
 CLEANUP_LOOP_MS: Final = 200
 """How long cleanup code may continue before a loop in it is ended."""
@@ -31,12 +29,12 @@ _CLEANUP_FUNCTIONS: Final = frozenset({"__exit__", "__del__", "_close_pipe_fds"}
 """The last is Popen's. If it fails, Popen closes the pipes again, although their numbers may have been reused."""
 
 
-def abortable(work: Callable[[], T]) -> T:
+def abortable[T](work: Callable[[], T]) -> T:
     """Run the work of a call. There is no safe point outside this function."""
     return work()
 
 
-def without_abort(step: Callable[[], T]) -> T:
+def without_abort[T](step: Callable[[], T]) -> T:
     """Run a short step in any thread. There is no safe point inside this function."""
     return step()
 

@@ -11,12 +11,9 @@ The throttle decides which call may start, but runs none. It is not thread-safe;
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Throttle(Generic[T]):
+class Throttle[T]:
     """First-in, first-out queue of calls that wait to start."""
 
     def __init__(self, at_once: int, young_ms: int) -> None:

@@ -21,7 +21,7 @@ import threading
 from collections.abc import Callable
 from enum import Enum, unique
 from types import FrameType
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.safe_points import SafePoints, abortable, has_safe_points, without_abort
@@ -67,7 +67,7 @@ class CallKind(Enum):
     INTERNAL = "internal work"
 
 
-CallOutcome: TypeAlias = object
+type CallOutcome = object
 """The return value of a call, or the exception that it raised."""
 
 

@@ -48,9 +48,9 @@ def mark_clean(run_dir: Path, monitor: str) -> None:
 def _is_dirty(directory: Path, boot: str) -> bool:
     try:
         return _marker(directory).read_text() == boot
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return True
 
 

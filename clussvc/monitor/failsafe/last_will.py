@@ -77,7 +77,7 @@ def send_will(run_dir: Path, service: ParentService) -> bool:
         will = json.loads((run_dir / _FILE).read_text("ascii"))
         datagram = bytes.fromhex(will["datagram"])
         targets = [(str(address), int(port)) for address, port in will["targets"][:TARGETS_MAX]]
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return False
     for pause_s in SEND_DELAYS_S:
         time.sleep(pause_s)

@@ -64,5 +64,5 @@ def _parse(path: Path) -> UndoRecord | None:
     try:
         values = json.loads(path.read_text(encoding="utf-8"))
         return UndoRecord(resource=ResourceId(values["resource"]), type=values["type"], made=values["made"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None

@@ -35,7 +35,7 @@ def read_armed(run_dir: Path) -> ArmedRecord:
     """Return the record, which is empty after a reboot."""
     try:
         return ArmedRecord(**json.loads((run_dir / FILE_NAME).read_bytes())[boot_id()])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return ArmedRecord()
 
 

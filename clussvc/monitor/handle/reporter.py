@@ -111,7 +111,7 @@ class Reporter:
         checked = arguments.sendable("standings", tuple(bounded), tuple[ReplicaStatus, ...])
         self._sink.report_replica_status(
             self._resource,
-            tuple(map(_with_fact, checked, given)),
+            tuple(map(_with_fact, checked, given, strict=True)),
             arguments.sendable("position", position, WalPosition | None),
             arguments.sendable("term", term, int),
         )

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.details import RestartPending
@@ -68,7 +68,6 @@ KILL_MARGIN_MS: Final = 10_000
 HOSTS_MAX: Final = 100
 """A replica's certificate keeps former names and addresses only up to this total."""
 
-T = TypeVar("T")
 
 _PENDING: Final = frozenset({CallKind.ONLINE, CallKind.OFFLINE})
 
@@ -470,7 +469,7 @@ class ResourceHandle:
         self.replica_name = arguments.system_text("name", name)
         return self._sink.local_copy(self.replica_name)
 
-    def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
+    def wait_until[T](self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
         call = self._pool.current()
         timeout_ms = self.pending_timeout_ms
         awaits_start = limit_ms is None and call is not None and call.kind is CallKind.ONLINE

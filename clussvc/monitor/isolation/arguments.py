@@ -11,7 +11,7 @@ import os
 import reprlib
 from collections.abc import Mapping
 from numbers import Real
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -21,8 +21,6 @@ from clussvc.model.messages import encodable
 VALUE_BYTES_MAX: Final = 1 << 19
 """Size limit of an argument that is sent to the service. No larger one fits into an entry of the Raft log."""
 DESCRIPTOR_MAX: Final = 2**31 - 1
-
-T = TypeVar("T")
 
 
 def wrong(name: str, value: object, wanted: str) -> ClusterError:
@@ -90,7 +88,7 @@ def undo_record(record: Mapping[str, Any]) -> dict[str, Any]:
         raise ClusterError("bad-argument", f"record must be a dict that JSON can represent: {error}") from None
 
 
-def sendable(name: str, value: T, declared: Any) -> T:
+def sendable[T](name: str, value: T, declared: Any) -> T:
     """Return a value of the ``declared`` type as the service will decode it. A malformed report would make the service
     replace the monitor.
     """

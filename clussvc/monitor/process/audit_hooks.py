@@ -1,7 +1,6 @@
 """Audit hooks that run no Python code for the events that they ignore.
 
-Python code in a hook lets other threads run. If that happens during the event ``sys.settrace``, Python 3.11 refuses
-their own changes of a trace function, and the abort of a call fails (see ``thread_tracer``).
+Python code in a hook slows down every audited operation, and would add points at which a call can be aborted.
 """
 
 from __future__ import annotations

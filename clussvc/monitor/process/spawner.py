@@ -22,7 +22,7 @@ import threading
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import IO, Any, Final, TypeAlias
+from typing import IO, Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import ProcessExited, ProcessKilled
@@ -126,7 +126,7 @@ class SpawnRequest:
     """A command that prepares the process as root, and then executes its arguments."""
 
 
-_Answer: TypeAlias = queue.SimpleQueue[ManagedProcess | ClusterError]
+type _Answer = queue.SimpleQueue[ManagedProcess | ClusterError]
 
 
 class Spawner:

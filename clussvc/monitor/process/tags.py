@@ -30,7 +30,7 @@ def read_slack(pid: int) -> int:
     try:
         with open(f"/proc/{pid}/timerslack_ns", "rb", buffering=0) as slack:
             return int(slack.read(32))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

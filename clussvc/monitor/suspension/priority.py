@@ -28,7 +28,7 @@ class PriorityBoost:
         try:
             with self._lock:
                 self._raise(limit_ms)
-        except (OSError, RuntimeError):  # No descriptor or thread is left. The caller must still stop the resources.
+        except OSError, RuntimeError:  # No descriptor or thread is left. The caller must still stop the resources.
             with contextlib.suppress(OSError):
                 self.end()
 

@@ -27,7 +27,6 @@ from clussvc.system.process.cgroups import ControlGroup, is_frozen_process
 from clussvc.system.process.procfs import cgroup_of, describe_state
 from clussvc.system.process.tree import ProcessSelector, command_name, list_processes
 from clussvc.system.syscalls import boottime_ms, monotonic_ms
-from clussvc.system.timed_queue import TimedQueue
 
 FREEZE_POLL_S: Final = 0.001
 """Interval at which the kernel's confirmation of a freeze is checked."""
@@ -47,7 +46,7 @@ class Suspender:
     def __init__(self, pool: CallPool, cgroups: MonitorCgroups) -> None:
         self._pool = pool
         self._cgroups = cgroups
-        self._returned: TimedQueue[None] = TimedQueue()
+        self._returned: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._deadline_ms = 0
         self._has_shared_mounts = False
 
@@ -84,9 +83,9 @@ class Suspender:
         failed: set[ResourceId] = set()
         while running := [steps for steps in running if self._advance(steps, failed)]:
             with contextlib.suppress(queue.Empty):
-                self._returned.get(timeout_s=FREEZE_POLL_S)
+                self._returned.get(timeout=FREEZE_POLL_S)
                 while True:
-                    self._returned.get(timeout_s=0)
+                    self._returned.get(timeout=0)
         # A unit that failed may not have reached the step that moves its processes into their control groups.
         frozen = [slots for slots in new if failed.isdisjoint(slot.spec.resource for slot in slots)]
         self._cgroups.hold_sockets([slot.spec.resource for slots in frozen for slot in slots])

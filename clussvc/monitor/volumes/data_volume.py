@@ -124,7 +124,7 @@ class DataVolume:
     def _recorded(self) -> Volume | None:
         try:
             recorded = msgspec.json.decode(self._record.read_bytes(), type=Volume)
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return None
         return recorded if recorded.resource == self._present().resource else None
 

@@ -24,7 +24,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import TypeVar
 
 from clussvc.model.ids import HostId
 from clussvc.model.messages import Message
@@ -41,8 +40,6 @@ from clussvc.nlb.config.port_rule import (
     parse_scope,
 )
 from clussvc.nlb.mac import Address, OperationMode, cluster_mac, mac_text, parse_mac
-
-_Value = TypeVar("_Value")
 
 VIPS_MAX = 63
 """Maximum number of virtual addresses in addition to the primary one. Together with it they fill the packet filter's
@@ -509,7 +506,7 @@ def _address_problem(given: InterfaceAddress) -> str:
     return ""
 
 
-def _repeated(values: Sequence[_Value]) -> list[_Value]:
+def _repeated[Value](values: Sequence[Value]) -> list[Value]:
     """Return each value that occurs more than once, in order of first occurrence."""
     return [value for at, value in enumerate(values) if values.count(value) > 1 and values.index(value) == at]
 

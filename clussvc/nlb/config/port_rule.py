@@ -36,7 +36,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 from ipaddress import ip_address
-from typing import TypeVar
 
 from clussvc.model.messages import Message
 from clussvc.nlb.bucket_map import WEIGHT_MAX
@@ -322,7 +321,6 @@ def parse_scope(text: str) -> RuleScope | None:
 
 # --- text -----------------------------------------------------------------------------------------------------------
 
-_Member = TypeVar("_Member", bound=Enum)
 
 _SYNTAX = "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource=NAME | probe=PROBE]"
 
@@ -422,5 +420,5 @@ def _number(token: str) -> int | None:
     return int(token) if re.fullmatch(r"[0-9]{1,9}", token) else None
 
 
-def _enum_member(kind: type[_Member], text: str) -> _Member | None:
+def _enum_member[Member: Enum](kind: type[Member], text: str) -> Member | None:
     return next((member for member in kind if str(member.value).lower() == text.lower()), None)

@@ -15,12 +15,10 @@ the web console and, unless it has a grammar of its own, its cluster.exe form.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, Literal, NamedTuple, TypeVar
+from typing import Any, Final, Literal, NamedTuple
 
 from clussvc.plugin.commands.kinds import Word
 from clussvc.plugin.commands.output.screen import Screen
-
-Function = TypeVar("Function", bound=Callable[..., Screen])
 
 IGNORED: Final = "_"
 """The name of a parameter that is accepted, but not passed to the function."""
@@ -40,7 +38,7 @@ class Parameter:
         """None for an option without a value."""
         self.help, self.required, self.many = help_, required, many
 
-    def __call__(self, function: Function) -> Function:
+    def __call__[Function: Callable[..., Screen]](self, function: Function) -> Function:
         _PARAMETERS.setdefault(function, []).insert(0, self)
         return function
 
@@ -72,17 +70,19 @@ DECLARED: Final[dict[tuple[str, ...], Command]] = {}
 """The commands of the modules that have been imported, by their words."""
 
 
-def query(words: str) -> Callable[[Function], Function]:
+def query[Function: Callable[..., Screen]](words: str) -> Callable[[Function], Function]:
     """Declare a command that changes nothing."""
     return _declare(words, "query")
 
 
-def change(words: str, *, local: bool = False) -> Callable[[Function], Function]:
+def change[Function: Callable[..., Screen]](words: str, *, local: bool = False) -> Callable[[Function], Function]:
     """Declare a command that changes something."""
     return _declare(words, "local" if local else "change")
 
 
-def _declare(words: str, effect: Literal["query", "change", "local"]) -> Callable[[Function], Function]:
+def _declare[Function: Callable[..., Screen]](
+    words: str, effect: Literal["query", "change", "local"]
+) -> Callable[[Function], Function]:
     def register(function: Function) -> Function:
         path = tuple(words.split())
         DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())))
@@ -110,7 +110,7 @@ def option(
     return Parameter(name, (spelling, *(word for word in names if word != name)), kind, help_, required, many)
 
 
-def together(*parameters: Parameter) -> Callable[[Function], Function]:
+def together[Function: Callable[..., Screen]](*parameters: Parameter) -> Callable[[Function], Function]:
     """Declare several parameters that commands share."""
 
     def declare(function: Function) -> Function:

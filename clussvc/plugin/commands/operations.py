@@ -112,7 +112,7 @@ def _left_running(session: Session, rows: Sequence[OperationRow]) -> Iterator[No
     """Tell the user how to get back to an operation if the command loses sight of it."""
     try:
         yield
-    except (KeyboardInterrupt, ClusterError, CommandRefused):
+    except KeyboardInterrupt, ClusterError, CommandRefused:
         for row in rows:
             session.request = ""  # The start is known to have taken effect.
             session.print_warning(f"\n{how_to_continue(row)}")

@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
@@ -41,7 +41,6 @@ ACCEPTED_BY_WINDOWS = frozenset(RiskKind) - {RiskKind.LOSES_DATA, RiskKind.LOSES
 CONSENT_ROUNDS_MAX = 5
 """How often a request is repeated because its risks have changed since they were accepted."""
 
-T = TypeVar("T")
 
 CommandFailed = Failed
 """A command failed for a reason that the client detected itself, or in code that it shares with operations."""
@@ -166,7 +165,7 @@ class Session:
             return ()
         return self._send(change)
 
-    def with_consent(self, send: Callable[[], T]) -> T:
+    def with_consent[T](self, send: Callable[[], T]) -> T:
         """Send a request. If the service refuses its risks, collect the consent and send it again."""
         for _ in range(CONSENT_ROUNDS_MAX):
             try:
@@ -239,7 +238,7 @@ class Session:
         notes = [*self._client.notes]
         try:
             self.stops = self._client.send(api.cluster.stops())
-        except (ClusterError, CommandRefused):
+        except ClusterError, CommandRefused:
             return {}
         finally:
             self._client.notes[:] = notes

@@ -19,7 +19,7 @@ import tomllib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.packages.discovery import Packages, directory_of
@@ -262,9 +262,6 @@ class Template:
         return known
 
 
-T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
-
-
 class Templates:
     """The templates of some packages, and those that an administrator has added."""
 
@@ -388,7 +385,7 @@ def _names_shared_disk(private: Mapping[str, object]) -> bool:
     return any(name.casefold() in ("disk", "disks") for name in private)
 
 
-def _from_table(of: type[T], given: Mapping[str, Any]) -> T:
+def _from_table[T: (TemplateValue, TemplateResource, TemplateGroup)](of: type[T], given: Mapping[str, Any]) -> T:
     names = [each.name for each in fields(of)]
     if unknown := given.keys() - names:
         raise ValueError(f"unknown key {sorted(unknown)[0]!r}; the keys are: {', '.join(names)}")

@@ -89,7 +89,7 @@ def cpu_times(pid: int) -> dict[int, float]:
         for name in os.listdir(f"/proc/{pid}/task"):
             fields = stat_fields(f"{pid}/task/{name}")
             used[int(name)] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         pass  # The process or one of its threads has just exited.
     return used
 

@@ -12,7 +12,7 @@ import socket
 from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import Any, Final, Generic, TypeVar, get_args
+from typing import Any, Final, get_args
 
 import msgspec
 
@@ -56,10 +56,7 @@ class _Envelope(msgspec.Struct, array_like=True):
     facts: dict[str, Any] = {}
 
 
-_T = TypeVar("_T")
-
-
-class MessageCodec(Generic[_T]):
+class MessageCodec[T]:
     """Encodes and decodes the messages of one direction. It accepts only the given classes."""
 
     def __init__(self, classes: Iterable[type[Any]]) -> None:
@@ -67,7 +64,7 @@ class MessageCodec(Generic[_T]):
         self._envelope = msgspec.msgpack.Decoder(_Envelope)
         self._decoders = {tag_of(known): msgspec.msgpack.Decoder(known) for known in classes}
 
-    def encode(self, message: _T) -> bytes:
+    def encode(self, message: T) -> bytes:
         """Return the frame for ``message``. Raises ClusterError(``message-too-large``)."""
         tag = tag_of(type(message))
         assert tag in self._decoders, f"{tag} does not belong to this side of the protocol"
@@ -87,7 +84,7 @@ class MessageCodec(Generic[_T]):
             )
         return frame(body)
 
-    def decode(self, body: bytes) -> _T:
+    def decode(self, body: bytes) -> T:
         """Decode the body of one frame. Raises a remote ClusterError(``monitor-protocol``)."""
         try:
             envelope = self._envelope.decode(body)
@@ -96,7 +93,7 @@ class MessageCodec(Generic[_T]):
                 raise _protocol_error(f"it sent an unknown message {envelope.tag[:60]!r}")
             if envelope.facts:
                 declared_facts()
-            message: _T = with_facts(decoder.decode(envelope.fields), envelope.facts)
+            message: T = with_facts(decoder.decode(envelope.fields), envelope.facts)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             # Invalid UTF-8 raises UnicodeDecodeError, which is a ValueError.
             raise _protocol_error(f"it sent a malformed message: {error}") from error

@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import (
@@ -34,8 +34,6 @@ from clussvc.system.syscalls import boottime_ms
 
 COMMAND: Final = (sys.executable, "-m", "clussvc.service.monitor_main")
 LEASE_MS: Final = 10_000
-
-R = TypeVar("R", bound=MonitorReport)
 
 
 class StandaloneMonitor:
@@ -117,7 +115,7 @@ class StandaloneMonitor:
             if wanted(report):
                 return report
 
-    def wait(self, kind: type[R], when: Callable[[R], bool] = lambda report: True) -> R:
+    def wait[R: MonitorReport](self, kind: type[R], when: Callable[[R], bool] = lambda report: True) -> R:
         """Return the next report of this class for which ``when`` is true. Raises like ``next``."""
         found = self.next(lambda report: isinstance(report, kind) and when(report))
         assert isinstance(found, kind)

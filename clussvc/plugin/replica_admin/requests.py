@@ -1,6 +1,6 @@
 """The API object Replica. Services with a primary and replicas, for the ``cluster replica`` commands."""
 
-# No postponed annotations: Python 3.14 would evaluate those of ReplicaParts in the module of each subclass.
+# No postponed annotations: Python would evaluate those of ReplicaParts in the module of each subclass.
 from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
 
 from clussvc.api.requests import ApiObject
@@ -66,10 +66,10 @@ def authority(group: str) -> str:
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild", risks=DATA_LOSS)
-def rebuild(group: str, node: str) -> "OperationRow":
+def rebuild(group: str, node: str) -> "OperationRow":  # noqa: UP037 -- imported only for types
     """Set the data of one replica aside, and wait until it has copied the primary."""
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".restore_tests.operations", risks=HARMLESS)
-def test_restore(group: str, node: str | None = None) -> "OperationRow":  # noqa: PT028 -- a request
+def test_restore(group: str, node: str | None = None) -> "OperationRow":  # noqa: PT028, UP037 -- a request
     """Restore the newest backup into a scratch directory on a standby or on ``node``, check it, and remove it."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -34,10 +34,8 @@ WAIT_STEP_MS: Final = 250
 """The longest time for which a waiting entry point cannot be aborted."""
 NO_LIMIT_MS: Final = 2**62
 
-View = TypeVar("View", PrimaryView, ReplicaView)
 
-
-class SwitchoverLink(Generic[View]):
+class SwitchoverLink[View: (PrimaryView, ReplicaView)]:
     """Reads the view of a resource and writes its record. Raises ClusterError(``cannot-ask``)."""
 
     def __init__(self, resource: Resource, kind: type[View]) -> None:

@@ -65,5 +65,5 @@ def has_parameters(function: Callable[..., Any], *parameters: str) -> bool:
         if inspect.ismethod(function):
             return _method_parameters(function.__func__) == parameters
         return tuple(inspect.signature(function).parameters) == parameters
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False

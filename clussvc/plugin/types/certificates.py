@@ -65,7 +65,7 @@ class ServerCertificate:
         try:
             client.load_verify_locations(cadata=self.authorities)
             shake_hands(client, self.server_context(), host)
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return False
         return True
 
@@ -93,7 +93,7 @@ def expiry_warning(certificate: GuardedPath) -> str:
 
     try:
         end = x509.load_pem_x509_certificate(certificate.read_bytes()).not_valid_after_utc
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return f"the expiry of {certificate} cannot be read. Install a certificate in PEM format there"
     now = datetime.datetime.now(datetime.UTC)
     if end - now >= WARNING_PERIOD:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LiveMigration, PreparationSpec, PropertyValue
@@ -13,8 +13,6 @@ from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHisto
 from clussvc.model.states import StateChangeReason
 from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types.certificates import ServerCertificate
-
-T = TypeVar("T")
 
 
 class Process(Protocol):
@@ -357,7 +355,7 @@ class Resource(Protocol):
     def current_providers(self, type_name: str) -> Sequence[Provider]:
         """Like ``providers``, but for a Network Name with the alternatives that are online now, not at its start."""
 
-    def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
+    def wait_until[T](self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
         """Call ``question`` until it returns a true value, and return that. An exception counts as false.
 
         The pending timeout does not expire during the wait. ``limit_ms`` defaults to the pending timeout. When it has

@@ -107,7 +107,7 @@ def forbidden(user: str, group: str, paths: Iterable[str]) -> Iterator[str]:
     try:
         account = pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
         primary = account.pw_gid if not group else int(group) if group.isdecimal() else grp.getgrnam(group).gr_gid
-    except (KeyError, OverflowError):
+    except KeyError, OverflowError:
         return
     groups = os.getgrouplist(account.pw_name, primary)
     for path in filter(is_examined, paths if account.pw_uid else ()):
@@ -134,7 +134,7 @@ def _has(path: str, test: Callable[[GuardedPath], bool]) -> bool:
         return test(GuardedPath(path))
     except UnsafePathError:
         return True
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

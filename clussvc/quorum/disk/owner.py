@@ -332,7 +332,7 @@ class DiskOwner:
         self._rewrite_due = False
         try:
             yield from self._take_over(arbitration.log_of(slots))
-        except (DiskFailed, Withdrawn):
+        except DiskFailed, Withdrawn:
             # Release the disk at the next renewal. Another node may do better.
             if lease.role is DiskRole.TAKING_OVER:
                 self._yielding = True

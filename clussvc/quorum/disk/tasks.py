@@ -33,7 +33,7 @@ class WriteSlot:
 
 
 Request = DiskRequest | WriteSlot
-Task = Generator[Request, bytes, None]
+Task = Generator[Request, bytes]
 
 
 class Withdrawn(Exception):
@@ -169,7 +169,7 @@ class TaskScheduler:
                 running.request = next(running.task)
             else:
                 running.request = running.task.send(answer)
-        except (StopIteration, Withdrawn):
+        except StopIteration, Withdrawn:
             self._end(running)
         except (DiskFailed, ClusterError) as error:
             self._end(running)

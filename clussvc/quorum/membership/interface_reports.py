@@ -125,7 +125,7 @@ class InterfaceReporter:
     def working_client_networks(self, config: Config, *, member: bool) -> int:
         """Return the number of client networks that work on this node. Reports in the log count only for a member."""
         inputs = config.nodes, config.networks, self._links, member
-        if not self._counted_from or any(map(is_not, inputs, self._counted_from)):
+        if not self._counted_from or any(map(is_not, inputs, self._counted_from, strict=True)):
             if not member:
                 me = config.nodes.get(self._node)
                 config = replace(config, nodes={self._node: replace(me, interfaces=())} if me else {})

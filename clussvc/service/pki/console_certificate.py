@@ -19,7 +19,7 @@ def console_certificate_problem(path: str, now: datetime.datetime) -> str:
         return ""
     try:
         end = expiry_of(GuardedPath(path).read_bytes())
-    except (ClusterError, OSError, ValueError):
+    except ClusterError, OSError, ValueError:
         return ""  # The console reports a file that it cannot use.
     if end - now >= WARN_BELOW:
         return ""

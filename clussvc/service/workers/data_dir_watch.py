@@ -50,6 +50,6 @@ def _identity(file: Path) -> tuple[int, int] | None:
     """Return the device and inode of a file, or None if it is missing. Raises OSError if that cannot be determined."""
     try:
         found = file.stat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     return found.st_dev, found.st_ino

@@ -199,7 +199,7 @@ class PermitKeeper:
 
         try:
             reply = json.loads(query_member(peer.id, address, peer.port, self._tls(), FrameKind.NODE_QUERY, question))
-        except (ssl.SSLError, ClusterError, ValueError):
+        except ssl.SSLError, ClusterError, ValueError:
             answers[key] = _OBJECTION  # The keys or the members may have changed.
         except OSError:
             return

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
@@ -15,7 +15,6 @@ from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.state.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
 from clussvc.state.resources.known_types import type_of
 
-T = TypeVar("T")
 Hook = Literal[
     "check_change", "initial_values", "find_problems", "find_violations", "host_needs", "node_warnings", "external_log"
 ]
@@ -114,6 +113,6 @@ def _visible_operation(operation: Operation) -> Operation:
     return replace(operation, packed_arguments=b"", steps=steps, progress=replace(operation.progress, state="{}"))
 
 
-def _only(value: T, names: Sequence[str]) -> T:
+def _only[T](value: T, names: Sequence[str]) -> T:
     fields: dict[str, Any] = {name: getattr(value, name) for name in names}
     return type(value)(**fields)

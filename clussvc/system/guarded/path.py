@@ -10,7 +10,7 @@ import os
 import stat
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import PosixPath, PurePosixPath
-from typing import IO, Any, Final, Self, TypeAlias
+from typing import IO, Any, Final, Self
 
 from clussvc.system.guarded import trees
 from clussvc.system.guarded.permissions import describe_user
@@ -23,7 +23,7 @@ _ABSENT: Final = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 _ACCESS: Final = {os.O_RDONLY: os.R_OK, os.O_WRONLY: os.W_OK, os.O_RDWR: os.R_OK | os.W_OK}
 _CREATE_ATTEMPTS: Final = 3
 
-_Name: TypeAlias = str | os.PathLike[str]
+type _Name = str | os.PathLike[str]
 
 
 class GuardedPath(PosixPath):
@@ -31,8 +31,8 @@ class GuardedPath(PosixPath):
 
     Beyond another user's symbolic link, they do only what that user could do. They open only regular files, so a FIFO
     cannot block them. A refusal is an ``UnsafePathError``, which is an OSError. Functions that take the path by name,
-    such as those of ``os`` and ``shutil`` and other programs, are not guarded. Neither are ``hardlink_to``, and
-    ``walk``, ``info``, ``copy`` and ``move`` of newer versions of Python.
+    such as those of ``os`` and ``shutil`` and other programs, are not guarded. Neither are ``hardlink_to``,
+    ``walk``, ``info``, ``copy`` and ``move``.
     """
 
     __slots__ = ()
@@ -101,7 +101,7 @@ class GuardedPath(PosixPath):
                 if strict:
                     walk.existing()
                 return type(self)(walk.entry.path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             if strict:
                 raise
         return type(self)(os.path.normpath(self.parent.resolve() / self.name))
@@ -258,8 +258,8 @@ class GuardedPath(PosixPath):
         with self.pinned() as directory:
             return os.listdir(directory)
 
-    def glob(self, pattern: str, **options: Any) -> Iterator[Self]:  # type: ignore[override]
-        """Yield the paths that match a relative pattern. With the options of newer Pythons, the search is unguarded."""
+    def glob(self, pattern: str, **options: Any) -> Iterator[Self]:
+        """Yield the paths that match a relative pattern. With options, the search is unguarded."""
         parts = PurePosixPath(pattern).parts
         if options or not parts or parts[0] == "/":
             return super().glob(pattern, **options)
@@ -280,10 +280,10 @@ class GuardedPath(PosixPath):
             return [self / pattern] if (self / pattern).exists(follow_symlinks=False) else []
         try:
             return [self / name for name in fnmatch.filter(self._names(), pattern)]
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return []
 
-    def rglob(self, pattern: str, **options: Any) -> Iterator[Self]:  # type: ignore[override]
+    def rglob(self, pattern: str, **options: Any) -> Iterator[Self]:
         """Yield the matches in this directory and in all below it. Links to directories are not searched."""
         return self.glob(f"**/{pattern}", **options)
 
@@ -297,10 +297,15 @@ class GuardedPath(PosixPath):
                 for name, file in trees.descend(directory):
                     yield self / name, file.status
 
-    def mkdir(self, mode: int = 0o777, parents: bool = False, exist_ok: bool = False) -> None:
-        """Create a directory. Its missing parents let every user pass, whatever the umask is."""
+    def mkdir(
+        self, mode: int = 0o777, parents: bool = False, exist_ok: bool = False, *, parent_mode: int | None = None
+    ) -> None:
+        """Create a directory. Without ``parent_mode``, its missing parents let every user pass, whatever the umask."""
         if parents and not self.parent.exists():
-            self.parent.mkdir_public()
+            if parent_mode is None:
+                self.parent.mkdir_public()
+            else:
+                self.parent.mkdir(parent_mode, parents=True, exist_ok=True, parent_mode=parent_mode)
         with walking(self, follow=False) as walk:
             if walk.entry.file is None and walk.create_directory(mode):
                 return

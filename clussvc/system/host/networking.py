@@ -43,7 +43,7 @@ def _nftables(host: HostReader) -> tuple[Mapping[str, Any], ...] | None:
         return None
     try:
         objects = tuple(json.loads(listed)["nftables"])
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         host.failures.append("'nft --json list ruleset' printed invalid JSON")
         return None
     if flagged := [each["table"] for each in objects if "flags" in each.get("table", ())]:

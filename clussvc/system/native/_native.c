@@ -9,7 +9,7 @@
  *                The packet filter of Network Load Balancing (clussvc/system/packet_filter).
  *   lock_memory  Locks this process's pages in memory.
  *
- * It uses the limited API of CPython 3.11, so one binary also works with later versions.
+ * It uses the limited API of CPython 3.15, so one binary also works with later versions.
  */
 
 #define _GNU_SOURCE

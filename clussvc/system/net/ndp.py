@@ -86,7 +86,7 @@ class NdpListener:
             self._answers.settimeout(max(0.0, deadline_s - time.monotonic()))
             try:
                 message = self._answers.recv(2048)
-            except (TimeoutError, BlockingIOError):
+            except TimeoutError, BlockingIOError:
                 break
             if message[8:24] == self._address.packed and message[0] == _ADVERTISEMENT:
                 has_hardware = message[24:26] == bytes((_TARGET_LINK, 1)) and len(message) >= 32

@@ -236,7 +236,7 @@ def any_reachable(addresses: list[str], known: list[Link]) -> bool:
     try:
         routes = (route_to(ipaddress.ip_address(each.partition("%")[0])) for each in addresses)
         return any(route is not None and route.index in working for route in routes)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return True
 
 

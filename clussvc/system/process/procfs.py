@@ -63,7 +63,7 @@ def environment_is_pending(pid: int) -> bool:
         has_memory = fields[_VSIZE] != b"0"
         is_loaded = fields[_START_CODE] != b"0"
         is_empty = fields[_ENV_START] == fields[_ENV_END]
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return False
     return has_memory and not (is_loaded and is_empty)
 
@@ -98,7 +98,7 @@ def describe_state(pid: int) -> str:
         state = _STATES.get(fields[0], f"in state {fields[0].decode()}")
         if fields[0] != b"Z" and int(fields[6]) & _PF_EXITING:
             state = f"exiting and {state}"
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return "gone"
     with contextlib.suppress(OSError):
         function = Path(f"/proc/{pid}/wchan").read_text()

@@ -101,7 +101,7 @@ def owner_ids(user: str, group: str) -> tuple[int, int]:
 def _account(user: str | int) -> pwd.struct_passwd:
     try:
         return pwd.getpwuid(int(user)) if str(user).isdecimal() else pwd.getpwnam(str(user))
-    except (KeyError, OverflowError):
+    except KeyError, OverflowError:
         if str(user).isdecimal() and int(user) <= _ID_MAX:
             return pwd.struct_passwd((str(user), "x", int(user), int(user), _NO_ACCOUNT, "/", ""))
         raise ClusterError("user-not-found", f"there is no user {user!r}") from None

@@ -171,7 +171,7 @@ def children_of_thread(native_id: int) -> set[int]:
     try:
         with open(f"/proc/self/task/{native_id}/children", "rb", buffering=0) as listed:
             return {int(token) for token in listed.read().split()}
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return set()
 
 

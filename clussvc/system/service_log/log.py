@@ -170,7 +170,7 @@ class LogWriter:
             try:
                 self._stream.write(line)
                 self._stream.flush()
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 self._stream = None
         if self._file is not None:
             try:
@@ -339,7 +339,7 @@ class _StdlibBridge(logging.Handler):
         """Log one line with the name of the library's logger."""
         try:
             message = record.getMessage()
-        except (TypeError, ValueError):  # The library's format string does not match its arguments.
+        except TypeError, ValueError:  # The library's format string does not match its arguments.
             message = str(record.msg)
         known = record.levelname.lower()
         level = getattr(logging, record.levelname) if known in LEVELS else logging.WARNING

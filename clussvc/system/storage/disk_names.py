@@ -86,7 +86,7 @@ class DiskNames:
         try:
             keys.add(os.path.realpath(path))
             found = os.stat(path)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         if stat.S_ISBLK(found.st_mode):
             number = f"{os.major(found.st_rdev)}:{os.minor(found.st_rdev)}"

@@ -323,7 +323,7 @@ class Metadata:
         """Return the size of the disk that this minor number last had, which may be another disk; 0 if unknown."""
         try:
             return int((STATE_DIRECTORY / f"drbd-minor-{self.minor}.lkbd").read_text().split()[0])
-        except (OSError, ValueError, IndexError):
+        except OSError, ValueError, IndexError:
             return 0
 
     def follow_growth(self) -> None:

@@ -10,7 +10,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.system.process.procfs import describe_process, entries, link_target, other_processes
 from clussvc.system.storage.mounts import Mount, mounts
@@ -20,8 +20,6 @@ ENTER_TIMEOUT_S: Final = 2.0
 """How long a function may run in another namespace, where a path may lead through a dead network file system."""
 _CLONE_FS: Final = 0x200
 _CLONE_NEWNS: Final = 0x20000
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +70,7 @@ def current_view() -> Iterator[MountView]:
         os.close(proc)
 
 
-def run_in(namespace: Namespace, work: Callable[[MountView], T]) -> T | None:
+def run_in[T](namespace: Namespace, work: Callable[[MountView], T]) -> T | None:
     """Run ``work`` in a namespace. Returns None if another namespace is gone, cannot be entered or does not respond.
 
     ``work`` must not import modules or start programs, because all paths refer to that namespace.

@@ -66,7 +66,7 @@ def reports_reservations(device: str) -> bool | None:
             return False
         with _opened(disk) as kernel:
             return kernel.registrants() is not None
-    except (OSError, ClusterError):
+    except OSError, ClusterError:
         return None
 
 

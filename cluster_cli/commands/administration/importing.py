@@ -195,7 +195,7 @@ def _target(session: Session, *, required: bool) -> _Target:
     try:
         version = session.call(api.cluster.version())
         nodes = [each["name"] for each in session.call(api.node.status())]
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         if session.target == "config":
             session.note("'config' was read as the name of a cluster; did you mean 'cluster config import-from'?")
         if session.whatif:

@@ -219,7 +219,7 @@ def _print_warnings(session: Session, groups: Collection[str]) -> None:
     """Print what the deployed resources warn of, such as a check that passes only by a redirect."""
     try:
         resources = session.call(api.resource.status())
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         return  # The deployment has succeeded, and the exit code must say so.
     for resource in resources:
         if resource["group"] in groups:

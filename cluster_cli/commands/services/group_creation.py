@@ -63,7 +63,7 @@ def from_template(
     others = [change.argument("name") for change in resources if change.is_a(api.group.create)]
     try:
         findings = _findings(session, [name, *others])
-    except (ClusterError, CommandRefused):
+    except ClusterError, CommandRefused:
         advice = "Group '{name}' was created, but not validated or started. Check it with: {check}"
         session.advise(Message(advice, name=name, check=command("validate", name)))
         raise

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from clussvc import api
 from clussvc.api.requests import Change
@@ -12,14 +12,12 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 from cluster_cli.importers.plans import assignments, sections
 
-T = TypeVar("T")
-
 
 class Untranslated(Exception):
     """Part of the configuration cannot be translated; the message gives the reason."""
 
 
-def reachable(start: T, successors: Callable[[T], Iterable[T]]) -> list[T]:
+def reachable[T](start: T, successors: Callable[[T], Iterable[T]]) -> list[T]:
     """Return ``start`` and everything that can be reached from it, each once."""
     found, seen = [start], {start}
     for each in found:

@@ -49,7 +49,7 @@ class Expression:
             kind = "string"
         try:
             return bool(compare(_typed(actual, kind), _typed(self.value, kind)))
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise Untranslated(f"its rule compares {self.attribute} as {kind}, but a value is not one") from None
 
 

@@ -76,7 +76,7 @@ class Journal:
             state = {"size": len(self.entries), "last": self.entries[-1], "acknowledges": self.acknowledges}
             try:
                 entries = source and ask(source, "fetch", node=self.node, **state)
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 entries = None
             with self.changed:
                 if entries is None:

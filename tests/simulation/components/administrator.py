@@ -49,7 +49,7 @@ ATTEMPTS_MAX = 4
 RECOVERY_ATTEMPTS_MAX = 60
 """The limit during final recovery, when a quorum disk may be unavailable for longer than a few attempts take."""
 
-Script = Generator[Update, Report | None, None]
+Script = Generator[Update, Report | None]
 
 
 class Administrator:

@@ -40,7 +40,7 @@ def prepare_change(world: World, kind: str, node: NodeId) -> SetQuorum:
     return SetQuorum(quorum=quorum, voters_version=config.voters_version)
 
 
-def change_quorum(world: World, kind: str, node: NodeId) -> Generator[Update, Report | None, None]:
+def change_quorum(world: World, kind: str, node: NodeId) -> Generator[Update, Report | None]:
     """Request a quorum change that was prepared on this node (an administrator script)."""
     yield prepare_change(world, kind, node)
 

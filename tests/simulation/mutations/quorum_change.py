@@ -45,7 +45,7 @@ def _cut_off_from_the_new_owner(injector: FaultInjector, step: Step) -> None:
     victim = max(others, key=lambda machine: len(machine.running))
     link = (owner, victim), (victim, owner)
 
-    def script() -> Generator[Any, Any, None]:
+    def script() -> Generator[Any, Any]:
         yield prepare_change(fault.world, RESERVATIONS, owner.id)
         fault.cut(*link)
         fault.at(step.for_ms, lambda: fault.heal(*link))

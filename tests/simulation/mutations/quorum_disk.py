@@ -80,7 +80,7 @@ def _extended_disk_lease(ownership: DiskOwnership, table: HeartbeatTable) -> int
     return ownership._lease.until_ms + 1_500 if ownership._lease is not None else table.granted_until_ms()
 
 
-def _read_nothing(reader: LogReader, place: LogLocation) -> Generator[Any, bytes, None]:
+def _read_nothing(reader: LogReader, place: LogLocation) -> Generator[Any, bytes]:
     yield from ()
 
 

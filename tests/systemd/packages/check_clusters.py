@@ -134,9 +134,9 @@ def _pip_installation(source, wheel_directory):
     """Return the commands with which the manual in a source tree installs a wheel."""
     blocks = [text for _, text in code_blocks(source / "docs/getting-started/installation.md")]
     commands = [
-        command
+        re.sub(r"^python[\d.]+ ", f"{Path(sys.executable).resolve()} ", command)
         for block in blocks
-        if any(piece in block for piece in ("python3 -m venv", ".whl", "ln -sf "))
+        if any(piece in block for piece in ("-m venv", ".whl", "ln -sf "))
         for command in split_commands(block)
         if not command.startswith("apt-get ")
     ]

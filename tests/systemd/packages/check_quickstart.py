@@ -17,8 +17,8 @@ from tests.systemd.packages.network import three_machines
 PAGES = DOCS / "getting-started"
 BLOCKS = {
     "deb": ["apt-get install ./clussvc_"],
-    "wheel": ["python3 -m venv", ".whl", "ln -sf "],
-    "git": ["python3 -m venv", "git+URL", "ln -sf "],
+    "wheel": ["-m venv", ".whl", "ln -sf "],
+    "git": ["-m venv", "git+URL", "ln -sf "],
 }
 """For each source, a piece of each block of the installation page that applies to it."""
 
@@ -27,8 +27,6 @@ BLOCKS = {
 def downloads(dist, tmp_path_factory):
     """A directory that stands in for the network: the artifacts, a clone, and the wheels that pip would download."""
     directory = tmp_path_factory.mktemp("downloads")
-    if sys.version_info[:2] != (3, 11):
-        pytest.skip("the wheels for Debian 12 must be fetched with Python 3.11")
     (wheel,) = dist.glob("*x86_64.whl")
     download = [sys.executable, "-m", "pip", "wheel", "-q", "--wheel-dir", directory / "index"]
     subprocess.run([*download, wheel, "setuptools"], check=True)
@@ -107,7 +105,9 @@ def test_an_installation_follows_the_quickstart_through_a_failover(source, umask
     # A busy test host must not cause failovers of its own.
     tokens = {"cluster create PAYROLL": "cluster create PAYROLL --profile wan"}
     archive = Archive(tmp_path, "bookworm")
-    with three_machines(tmp_path, minimal_root("bookworm"), downloads) as network:
+    system = minimal_root("bookworm")
+    subprocess.run([REPOSITORY / "script/install-python", system], check=True)
+    with three_machines(tmp_path, system, downloads) as network:
         for machine in network.hosts.values():
             install(machine, archive, source, umask)
 

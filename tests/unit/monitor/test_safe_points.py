@@ -138,7 +138,7 @@ USES = [name for name in vars(Locking) if name.startswith("use_")]
 
 @pytest.mark.parametrize("name", ["use_with", "use_finally", "use_class", "use_generator", "use_condition"])
 def test_a_call_that_is_aborted_while_it_waits_for_a_lock_releases_it(name):
-    """Python 3.14 raises an asynchronous exception between ``__enter__`` and the block."""
+    """Python raises an asynchronous exception between ``__enter__`` and the block."""
     locking = Locking()
 
     def work(ready):

@@ -24,7 +24,7 @@ def test_old_python_is_named(tmp_path):
     done = run_service("sys.version_info = (3, 9, 18)", tmp_path / "node.toml")
 
     assert done.returncode == 1
-    assert f"needs Python 3.11 or newer, but {sys.executable} is Python 3.9. Install" in done.stderr
+    assert f"needs Python 3.15 or newer, but {sys.executable} is Python 3.9. Install" in done.stderr
 
 
 def test_incomplete_python_is_named(tmp_path):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.requests import Plain
@@ -15,7 +15,6 @@ from clussvc.model.win32 import Win32
 if TYPE_CHECKING:
     pass
 
-T = TypeVar("T")
 
 JOB_TOPIC: Final = "job"
 DISK_CHECK_TOPIC: Final = "mirror disk"
@@ -44,5 +43,5 @@ def json_object(text: str) -> Plain:
     """Parse the arguments of a job. Raises Refused."""
     try:
         return dict(json.loads(text))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise BadArgument("The arguments of a job must be a JSON object.") from None

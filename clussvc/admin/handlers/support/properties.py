@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from clussvc.admin.handlers.base import raise_if_refused
 from clussvc.admin.values import common_changes, private_changes
@@ -23,10 +23,8 @@ from clussvc.state.secret_values import Holder, shown_private
 if TYPE_CHECKING:
     from clussvc.api.results.objects import PropertyRow
 
-_Thing = TypeVar("_Thing", Group, Resource)
 
-
-def without_instances(items: Iterable[_Thing]) -> list[_Thing]:
+def without_instances[Thing: (Group, Resource)](items: Iterable[Thing]) -> list[Thing]:
     """Return the groups or resources that administrators created, without the instances derived from them."""
     return [item for item in items if item.instance_of is None]
 

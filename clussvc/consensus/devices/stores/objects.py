@@ -136,5 +136,5 @@ def _code(response: HttpResponse) -> str:
 def _skew_s(response: HttpResponse) -> float:
     try:
         return parsedate_to_datetime(response.headers.get("date", "")).timestamp() - time.time()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Sequence
 from concurrent import futures
 from contextlib import ExitStack, closing
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.consensus.devices.file_share_witness import served_by_node
 from clussvc.consensus.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore, StoreError
@@ -22,8 +22,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness import WITNESS_DOUBTFUL, Witness
 from clussvc.model.voting.witness_url import StoreKind, parse_store_url
 from clussvc.system.threads import in_thread
-
-T = TypeVar("T")
 
 WRITERS: Final = 4
 LANES: Final = 5
@@ -106,7 +104,7 @@ def _race_repeatedly(stores: Sequence[ObjectStore]) -> None:
         raise _refused(stores[0], f"is too slow: it finished only {total} test decisions in {RACING_S:.0f} s")
 
 
-def _call_together(calls: Sequence[Callable[[], T]]) -> list[T]:
+def _call_together[T](calls: Sequence[Callable[[], T]]) -> list[T]:
     """Make each call in its own thread. A thread pool may start too few threads for calls that wait for each other."""
     outcomes = [in_thread("witness-race", call) for call in calls]
     futures.wait(outcomes)

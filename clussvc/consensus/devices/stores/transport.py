@@ -28,7 +28,6 @@ from clussvc.consensus.devices.stores.connecting import connect_to_any
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness_url import StoreLocation
 from clussvc.system.connection_table import shut_down
-from clussvc.system.timed_queue import TimedQueue
 
 TIMEOUT_S: Final = 2.5
 """Default deadline of one request, including its second attempt."""
@@ -88,7 +87,7 @@ class Transport:
 
     def send(self, request: HttpRequest, *, repeat_if_late: bool = True) -> HttpResponse:
         """Send a request. Raises ClusterError(``witness-lost``), after which the request may still take effect."""
-        results: TimedQueue[HttpResponse | ClusterError] = TimedQueue()
+        results: queue.SimpleQueue[HttpResponse | ClusterError] = queue.SimpleQueue()
         started_s = time.monotonic()
         timeout_s = self._extended_s if started_s < self._extended_until_s else self._timeout_s
         deadline_s = started_s + timeout_s
@@ -102,7 +101,7 @@ class Transport:
         try:
             while len(failures) < len(attempts):
                 with suppress(queue.Empty):
-                    result = results.get(timeout_s=wake_s - time.monotonic())
+                    result = results.get(timeout=max(wake_s - time.monotonic(), 0))
                     if isinstance(result, HttpResponse):
                         self._previous_s[request.method] = time.monotonic() - started_s
                         return result
@@ -126,7 +125,9 @@ class Transport:
         for connection in idle:
             connection.close()
 
-    def _start(self, attempt: _Attempt, request: HttpRequest, results: TimedQueue[HttpResponse | ClusterError]) -> None:
+    def _start(
+        self, attempt: _Attempt, request: HttpRequest, results: queue.SimpleQueue[HttpResponse | ClusterError]
+    ) -> None:
         def run() -> None:
             result: HttpResponse | ClusterError
             try:

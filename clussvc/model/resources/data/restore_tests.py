@@ -110,7 +110,7 @@ class Record:
             stored = json.loads(values.get(RECORD) or "{}")
             results = {name: Result.of(stored[name]) for name in ("passed", "failed", "skipped") if stored[name]}
             return cls(started_s=int(stored["started_s"]), unfinished=dict(stored["unfinished"]), **results)
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             return cls()
 
     @property

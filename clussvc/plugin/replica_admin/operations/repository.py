@@ -114,6 +114,6 @@ def utc_time(text: str) -> str:
         if moment.utcoffset() != moment.replace(fold=1).utcoffset():
             raise usage_error(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
         return moment.astimezone(UTC).isoformat(" ")
-    except (ValueError, KeyError, OSError, OverflowError):
+    except ValueError, KeyError, OSError, OverflowError:
         examples = "'2026-03-01 12:00:00+01' or '2026-03-01 12:00 Europe/Berlin'"
         raise usage_error(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None

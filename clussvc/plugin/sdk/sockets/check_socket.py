@@ -94,7 +94,7 @@ def check_now(run: Path, resources: Sequence[str], ticket: str) -> dict[str, Any
         for resource, connection in asked.items():
             try:
                 results[resource] = json.loads(connection.recv(MESSAGE_BYTES_MAX))
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 results[resource] = "its resource monitor did not answer"
     problems = {resource: failure for resource, failure in results.items() if failure}
     return {"problems": problems, "pending": None in results.values()}

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Set
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
@@ -42,7 +42,6 @@ FORGIVE_MS: Final = 60_000
 """An exclusion counts as the first if the node had no fault for this long before it."""
 
 IsQuorum = Callable[[Set[NodeId]], bool]
-_Key = TypeVar("_Key", bound=Hashable)
 
 
 def settle_ms(timing: Timing) -> int:
@@ -50,17 +49,17 @@ def settle_ms(timing: Timing) -> int:
     return SETTLE_HEARTBEATS * timing.heartbeat_interval_ms
 
 
-class Durations(Generic[_Key]):
+class Durations[Key: Hashable]:
     """Since when each of some conditions has held without interruption."""
 
     def __init__(self) -> None:
-        self.since_ms: dict[_Key, int] = {}
+        self.since_ms: dict[Key, int] = {}
 
-    def update(self, holding: Iterable[_Key], now_ms: int) -> None:
+    def update(self, holding: Iterable[Key], now_ms: int) -> None:
         """Record the conditions that hold now."""
         self.since_ms = {key: self.since_ms.get(key, now_ms) for key in holding}
 
-    def lasting(self, least_ms: int, now_ms: int) -> set[_Key]:
+    def lasting(self, least_ms: int, now_ms: int) -> set[Key]:
         """Return the conditions that have held for at least this long."""
         return {key for key, since_ms in self.since_ms.items() if now_ms - since_ms >= least_ms}
 

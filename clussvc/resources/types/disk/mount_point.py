@@ -120,5 +120,5 @@ def _cluster_mount_points(resource: Resource) -> Iterator[str]:
             record = json.loads(path.read_text(encoding="utf-8"))
             if record["type"] in DISK_TYPES:
                 yield str(record["made"]["point"])
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             continue

@@ -36,7 +36,6 @@ from clussvc.resources.types.network.keytab import NETBIOS_MAX, PACKAGES, Keytab
 from clussvc.state.hooks.results import Verdict
 from clussvc.state.hooks.views import Change, ResourceView
 from clussvc.state.resources.value_rules import check_absolute
-from clussvc.system.timed_queue import TimedQueue
 
 if TYPE_CHECKING:
     from clussvc.resources.types.network.dns.publisher import Publisher
@@ -175,7 +174,7 @@ class NetworkName(ResourceType):
         self._lock = threading.Lock()
         self._fatal_error: ClusterError | None = None
         """The error that keeps the name from coming online."""
-        self._reloads: list[TimedQueue[ClusterError | None]] = []
+        self._reloads: list[queue.SimpleQueue[ClusterError | None]] = []
         """Queues in which reloads wait for the outcome of the next publication."""
         self._thread: threading.Thread | None = None
         self._noted_addresses: tuple[str, ...] = ()
@@ -267,13 +266,13 @@ class NetworkName(ResourceType):
         if NetworkName.info.needing_restart(changed):
             self._check_next_name()
             return False
-        outcome: TimedQueue[ClusterError | None] = TimedQueue()
+        outcome: queue.SimpleQueue[ClusterError | None] = queue.SimpleQueue()
         with self._lock:
             self._reloads.append(outcome)
         self._wake.set()
         self._start_publishing()
         with contextlib.suppress(queue.Empty):
-            failure = outcome.get(timeout_s=min(RELOAD_S, self.resource.pending_timeout_ms / 2000))
+            failure = outcome.get(timeout=min(RELOAD_S, self.resource.pending_timeout_ms / 2000))
             if failure is not None and (self._required or failure.code == "name-taken"):
                 raise failure
         return True

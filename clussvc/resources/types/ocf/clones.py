@@ -96,7 +96,7 @@ def score(shims: Path, instance: str) -> int:
     """Return the promotion score that the agent has set, if attributes are not shared."""
     try:
         return parse_score((shims / "attributes" / f"{SCORE_PREFIX}{instance}").read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return NO_SCORE
 
 
@@ -108,7 +108,7 @@ def gtid_score(shims: Path, instance: str) -> int:
     """
     try:
         position = (shims / "attributes" / f"{instance}-gtid").read_text()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return sum(int(number) for number in re.findall(r"\d+-\d+-(\d+)", position))
 

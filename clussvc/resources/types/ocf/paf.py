@@ -32,7 +32,7 @@ def has_crashed(environment: Mapping[str, str]) -> bool:
     data = _data_directory(environment)
     try:
         pid = int((data / "postmaster.pid").read_text().partition("\n")[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     try:
         # After a reboot, the number may belong to another program.

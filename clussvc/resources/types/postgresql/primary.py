@@ -21,7 +21,7 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, ClassVar, Final, TypeVar
+from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import ServerExited
@@ -70,8 +70,6 @@ FREE_BYTES_MIN: Final = 16 << 20
 """The size of one WAL segment."""
 QUERY_TIMEOUT_MS: Final = 20_000
 RECOVERY_TIMEOUT_MS: Final = 30_000
-
-T = TypeVar("T")
 
 
 class PostgreSQLPrimary(ResourceType):
@@ -478,7 +476,7 @@ class PostgreSQLPrimary(ResourceType):
         layout.kill_primary(server, started_at(server))
         return None
 
-    def _with_free_connection(self, layout: ReplicaLayout, connect: Callable[[], T]) -> T:
+    def _with_free_connection[T](self, layout: ReplicaLayout, connect: Callable[[], T]) -> T:
         """Call ``connect``. If readers use all connections, terminate some of them for the next attempt."""
         try:
             return connect()

@@ -581,7 +581,7 @@ class GenericScript(ReplicaType):
             if self.resource.id == TRIAL_ID and self._as_health("is_alive", self._functions["is_alive"](silent)):
                 self.resource.log_warning(f"{ALIVE_WHILE_STOPPED}, so no failure would be noticed")
             return False
-        except (Exception, SystemExit):  # noqa: BLE001 -- a service that cannot be asked in its usual way is not alive
+        except Exception, SystemExit:  # noqa: BLE001 -- a service that cannot be asked in its usual way is not alive
             return False
 
     def _call_or_raise(self, name: str) -> None:

@@ -97,5 +97,5 @@ def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Col
 def _read(record: Path) -> list[NameRequest]:
     try:
         return [NameRequest(str(a), str(b), str(c), bool(d)) for a, b, c, d in json.loads(record.read_bytes())]
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return []

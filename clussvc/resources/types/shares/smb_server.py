@@ -102,7 +102,7 @@ class SmbServer:
         """Whether the main process is alive."""
         try:
             return started_at(int((self.directory / "smbd.pid").read_text())) is not None
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return False
 
     # --- for the resource that runs it --------------------------------------------------------------------------------

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 from urllib.parse import quote, unquote
 
 from clussvc.model.errors import ClusterError
@@ -34,7 +34,6 @@ GATHER_S: Final = 0.05
 """How long a change waits for those of the other shares that are starting."""
 TABLES_MAX: Final = 256
 
-T = TypeVar("T")
 Sections = Mapping[str, str]
 """The text of each section by its name. A resource's own comes first, then those of its subdirectories."""
 
@@ -81,7 +80,7 @@ class ShareTable:
                 for change in self._unwritten()[:1]:
                     change.wakeup.set()
 
-    def once(self, key: Hashable, look_up: Callable[[], T]) -> T:
+    def once[T](self, key: Hashable, look_up: Callable[[], T]) -> T:
         """Look up a fact about the node only once for all shares that start together."""
         facts = self._facts if self._starting else {}
         try:

@@ -31,7 +31,7 @@ def describe(config: Config, resource: Resource, now_ms: int) -> Task:
         record = record.skipping_to(now_ms)
     try:
         next_run_ms = due_ms(with_schedule(record, values, now_ms))
-    except (KeyError, ValueError):  # It has no schedule yet, or this node does not know its time zone.
+    except KeyError, ValueError:  # It has no schedule yet, or this node does not know its time zone.
         next_run_ms = None
     request = int(str(values.get(RUN_REQUEST, 0)))
     return Task(

@@ -44,7 +44,7 @@ class UnitJournal:
                 while line := reader.stdout.readline(ENTRY_BYTES_MAX):
                     try:
                         entry = _entry(json.loads(line))
-                    except (ValueError, KeyError, TypeError):
+                    except ValueError, KeyError, TypeError:
                         complaint = masking.head(line.decode(errors="replace"), 200).strip()
                     else:
                         yield entry

@@ -68,5 +68,5 @@ def _time_of(line: bytes) -> int:
     zone = (written[2] or b"").decode()
     try:
         return round(1000 * datetime.fromisoformat(written[1].decode() + ("Z" if zone.isalpha() else zone)).timestamp())
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from clussvc.model.config import Config
 from clussvc.model.facts.outages import DeletedInService
@@ -38,8 +38,6 @@ from clussvc.state.updates import (
 _DELETION_MS: Final = 60_000
 """A group that leaves service this shortly before its deletion counts as deleted in service."""
 _RECENT_TIMING_MS: Final = 3_600_000
-
-_Key = TypeVar("_Key")
 
 
 class Recorded(NamedTuple):
@@ -227,5 +225,5 @@ def _group_tracks(recording: Recording) -> Mapping[GroupId, Track]:
     return {key: track for key, track in tracks.items() if key in recording.after.groups or key in recording.deleted}
 
 
-def _tracks(known: Mapping[_Key, Track], editors: Mapping[_Key, TrackEditor]) -> Mapping[_Key, Track]:
+def _tracks[Key](known: Mapping[Key, Track], editors: Mapping[Key, TrackEditor]) -> Mapping[Key, Track]:
     return {**known, **{key: editor.result() for key, editor in editors.items()}} if editors else known

@@ -29,7 +29,7 @@ def command(*words: str) -> str:
                 with connection.makefile("rb") as reply:
                     (length,) = _LENGTH.unpack(reply.read(_LENGTH.size))
                     return reply.read(length).decode(errors="replace").strip("\0\n")
-        except (ConnectionRefusedError, FileNotFoundError):
+        except ConnectionRefusedError, FileNotFoundError:
             problem = "it is not running"
         except (OSError, struct.error) as error:
             return f"it does not reply: {error_text(error)}"

@@ -15,13 +15,11 @@ import weakref
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final, Generic, Protocol, TypeVar, cast
+from typing import Final, Protocol, cast
 
 from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.multipath.maps import MultipathMap
 from clussvc.system.storage.protocols import scsi, scsi_generic
-
-T = TypeVar("T")
 
 ANSWER_LIMIT_S: Final = 2 * scsi_generic.COMMAND_TIMEOUT_MS / 1000
 """How long to wait for a command. The kernel's own timeout does not run while it tries to recover a connection."""
@@ -112,7 +110,7 @@ def is_idle(path: DiskPath) -> bool:
     return not _running[path.name]
 
 
-class Call(Generic[T]):
+class Call[T]:
     """A function of a path that runs on a thread of its own. ``wake`` is set when it has finished."""
 
     def __init__(self, path: DiskPath, function: Callable[[DiskPath], T], wake: threading.Event | None = None) -> None:
@@ -158,7 +156,7 @@ class Call(Generic[T]):
         return cast(T, self._value)
 
 
-def call_all(
+def call_all[T](
     paths: Sequence[DiskPath], function: Callable[[DiskPath], T], *, grace_s: float, limit_s: float = ANSWER_LIMIT_S
 ) -> list[Call[T]]:
     """Call the function on all paths at once. After the first success, the others have ``grace_s`` to finish."""

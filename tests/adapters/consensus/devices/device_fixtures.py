@@ -165,7 +165,7 @@ def open_one(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Open]:
         # The test may already have closed it.
         try:
             device.close()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
     for place in loops.values():
         detach(place)

@@ -124,7 +124,7 @@ class FakeIscsiTarget:
                     body = bytes([LOGOUT_ANSWER, 0x80]) + bytes(14) + tag + bytes(4) + numbers
                     connection.sendall(body.ljust(48, b"\0"))
                     return
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return
         finally:
             connection.close()

@@ -205,7 +205,7 @@ def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
         stream.sendall(after)
         while stream.recv(1_000):
             pass
-    except (ConnectionError, ssl.SSLError):
+    except ConnectionError, ssl.SSLError:
         return True
     return True
 

@@ -122,7 +122,7 @@ def test_a_hanging_agent_is_killed_with_its_children(make: Maker, tmp_path: Path
 def alive(pid: int) -> bool:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -14,7 +14,7 @@ import secrets
 import zlib
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -27,7 +27,6 @@ from clussvc.resources.types.mariadb.server.layout import sync_path
 CHUNK_BYTES: Final = 1 << 20
 _LENGTH_BYTES: Final = 4
 _NONCE_BYTES: Final = 12
-_Record = TypeVar("_Record")
 
 
 class DamagedError(ClusterError):
@@ -59,7 +58,7 @@ def write_record(path: GuardedPath, record: Any) -> None:
     sync_path(path.parent)
 
 
-def read_record(path: GuardedPath, cls: type[_Record]) -> _Record:
+def read_record[Record](path: GuardedPath, cls: type[Record]) -> Record:
     """Load a dataclass. Raises DamagedError."""
     try:
         checksum, _, text = path.read_bytes().partition(b"\n")
@@ -111,7 +110,7 @@ def read_stream(path: GuardedPath, stream: Stream, key: bytes) -> Iterator[bytes
                 if key:
                     block = AESGCM(key).decrypt(block[:_NONCE_BYTES], block[_NONCE_BYTES:], b"%d" % size_bytes)
                 chunk = zlib.decompress(block)
-            except (InvalidTag, ValueError, zlib.error):
+            except InvalidTag, ValueError, zlib.error:
                 raise DamagedError(path) from None
             size_bytes += len(chunk)
             yield chunk

@@ -54,7 +54,7 @@ class Baseline:
                 catalog=stored["catalog"],
                 prepared=tuple(stored["prepared"]),
             )
-        except (FileNotFoundError, ValueError, TypeError, KeyError):
+        except FileNotFoundError, ValueError, TypeError, KeyError:
             return cls()
 
 

@@ -58,7 +58,7 @@ def check_port(job: Job, config: str) -> int | None:
     """Return the port in the options of the machine's own server. ``check_source`` reports unreadable options."""
     try:
         port = _read_options(job, Layout.of({}), config).get("port", "")
-    except (ClusterError, OSError):
+    except ClusterError, OSError:
         return None
     return int(port) if port.isdecimal() else None
 

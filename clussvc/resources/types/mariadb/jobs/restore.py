@@ -37,7 +37,7 @@ def inspect(job: Job) -> dict[str, Any]:
 def _rank_of(data: GuardedPath) -> int:
     try:
         return int((data / RANK).read_text())
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return 0
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
@@ -43,7 +43,6 @@ LEAVE_WAIT_S: Final = 5.0
 REBUILDS_MAX: Final = 3
 REBUILD_PERIOD_S: Final = 600.0
 """At most REBUILDS_MAX automatic rebuilds happen in this time, because each loads the primary and may keep data."""
-_Result = TypeVar("_Result")
 
 
 class Recovery(Enum):
@@ -98,10 +97,10 @@ class LocalReplica:
         self.follower.start()
         self.is_restarting = False
 
-    def _wait_until(self, condition: Callable[[], _Result]) -> _Result:
+    def _wait_until[Result](self, condition: Callable[[], Result]) -> Result:
         """Wait without a limit. Errors are tried again, except for a refused path, which needs an administrator."""
 
-        def attempt() -> _Result | UnsafePathError:
+        def attempt() -> Result | UnsafePathError:
             try:
                 return condition()
             except UnsafePathError as refusal:

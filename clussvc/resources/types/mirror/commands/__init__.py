@@ -85,7 +85,7 @@ def _screen(found: Sequence[Mirror]) -> Screen:
             in_sync = "yes" if one["in_sync"] else "no"
             rows.append((one["node"], one["disk"], one["address"], one["role"] or "-", in_sync, one["status"]))
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        lines += ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        lines += ["  ".join(map(str.ljust, row, widths, strict=True)).rstrip() for row in rows]
         if each["verifying"]:
             lines.append("A verification has been requested and has not finished.")
         elif (differing := each["differing_bytes"]) is not None:

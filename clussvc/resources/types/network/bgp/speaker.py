@@ -10,7 +10,7 @@ import os
 import pwd
 import time
 from collections.abc import Mapping, Sequence
-from ipaddress import ip_address, ip_network
+from ipaddress import IPv6Address, ip_address, ip_network
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
@@ -179,7 +179,7 @@ def _neighbor_problem(text: str) -> str:
     except ValueError:
         return f"Neighbors has {text!r}, which is not an IP address such as 192.0.2.1"
     unusable = address.is_multicast or address.is_unspecified or address.is_loopback or "%" in text
-    if unusable or (address.version == 6 and (address.is_link_local or address.ipv4_mapped)):
+    if unusable or (isinstance(address, IPv6Address) and (address.is_link_local or address.ipv4_mapped)):
         return f"Neighbors has {text!r}; give the router's address in a subnet of the nodes, and not a link-local one"
     return ""
 

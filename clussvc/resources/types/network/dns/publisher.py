@@ -15,7 +15,7 @@ import secrets
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Final, TypeVar
+from typing import Final
 
 from dns.exception import DNSException
 from dns.rcode import Rcode
@@ -37,8 +37,6 @@ TAKEN: Final = "name-taken"
 """Error code for a name that belongs to someone else."""
 NOT_OWNER: Final = "not-owner"
 """Error code for an update that was not sent because the resource has left this node."""
-
-T = TypeVar("T")
 
 
 class Publisher:
@@ -85,7 +83,7 @@ class Publisher:
         """Remove all records of the virtual server."""
         return self._on_any_server(self._withdraw)
 
-    def _on_any_server(self, work: Callable[[Zones], T]) -> T:
+    def _on_any_server[T](self, work: Callable[[Zones], T]) -> T:
         errors = []
         for zones in self._zones:
             try:

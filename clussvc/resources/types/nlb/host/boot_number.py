@@ -26,7 +26,7 @@ def next_boot_number(directory: Path, resource: str) -> int:
     path = directory / f"nlb-life-{resource}"
     try:
         last = int(path.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         last = 0
     boot = max(last + BOOT_GAP if last else 0, time.time_ns() // 1_000_000)
     write_atomically(path, str(boot).encode(), mode=0o600)

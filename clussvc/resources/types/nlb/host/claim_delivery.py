@@ -16,7 +16,6 @@ from typing import Any, Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.model.objects.nodes import Node
 from clussvc.nlb.protocol.messages import ClaimVerdict
-from clussvc.system.timed_queue import TimedQueue
 
 TOPIC: Final = "nlb"
 """The topic of node queries that are addressed to an NLB host."""
@@ -71,7 +70,7 @@ class _Queries:
     def __init__(self, access: ClusterAccess, resource: str) -> None:
         self._access, self._resource = access, resource
         self._awaited: list[Node] = []
-        self._answers: TimedQueue[tuple[Node, ClaimVerdict | None]] = TimedQueue()
+        self._answers: queue.SimpleQueue[tuple[Node, ClaimVerdict | None]] = queue.SimpleQueue()
 
     def send(self, node: Node, question: Mapping[str, Any]) -> None:
         if _is_reachable(self._access, node):
@@ -82,7 +81,7 @@ class _Queries:
         deadline_s = time.monotonic() + limit_s
         while time.monotonic() < deadline_s and any(_is_reachable(self._access, node) for node in self._awaited):
             with contextlib.suppress(queue.Empty):
-                node, verdict = self._answers.get(timeout_s=POLL_S)
+                node, verdict = self._answers.get(timeout=POLL_S)
                 self._awaited.remove(node)
                 if verdict is not None:
                     return verdict

@@ -70,7 +70,7 @@ class ArpResponder:
         for _ in range(_FRAMES_AT_ONCE):
             try:
                 frame, where = self._socket.recvfrom(_FRAME_BYTES_MAX)
-            except (BlockingIOError, OSError):
+            except BlockingIOError, OSError:
                 return
             if where[2] == socket.PACKET_OUTGOING:
                 continue

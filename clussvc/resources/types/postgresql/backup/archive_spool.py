@@ -159,7 +159,7 @@ class ArchiveSpool:
         try:
             with (self._wal / name).open("rb") as segment:
                 return _PAGE_ADDRESS.unpack(segment.read(_PAGE_ADDRESS.size)) == (segment_start(name, size),)
-        except (FileNotFoundError, struct.error):
+        except FileNotFoundError, struct.error:
             return False
 
     def set_aside(self, path: GuardedPath) -> GuardedPath:

@@ -65,7 +65,7 @@ def version_problems() -> list[str]:
         done = subprocess.run(
             ["pgbackrest", "version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return []
     version = re.search(r"(\d+)\.(\d+)", done.stdout)
     if not version or (int(version[1]), int(version[2])) >= VERSION_MIN:

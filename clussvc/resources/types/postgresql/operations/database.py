@@ -46,7 +46,7 @@ class Record:
         self._text = str(database.properties().get(name) or "")
         try:
             self.values: dict[str, Any] = dict(json.loads(self._text or "{}"))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise failure(f"The property {name} of {database.replica} was changed by hand. Remove it.") from None
 
     def __getitem__(self, key: str) -> Any:

@@ -86,5 +86,5 @@ def _included_files(path: GuardedPath, *, is_directory: bool) -> list[GuardedPat
 def _read_included(path: GuardedPath, user: str) -> bytes:
     try:
         return path.read_for(user)
-    except (PermissionError, FileNotFoundError, IsADirectoryError):
+    except PermissionError, FileNotFoundError, IsADirectoryError:
         return b""

@@ -221,7 +221,7 @@ def is_shared_memory_attached(directory: GuardedPath) -> bool:
     try:
         key, identifier = map(int, (directory / "postmaster.pid").read_text().splitlines()[6].split())
         segments = [line.split() for line in Path("/proc/sysvipc/shm").read_text().splitlines()[1:]]
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return False
     # The kernel prints the 32-bit key as a signed number, and PostgreSQL as an unsigned one.
     return any((int(row[0]) - key) % 2**32 == 0 and int(row[1]) == identifier and int(row[6]) for row in segments)

@@ -71,6 +71,6 @@ def _major_version(server: GuardedPath) -> str:
             )
             found = re.search(r"\(PostgreSQL\) (9\.\d|\d+)", done.stdout)
             _versions[key] = found[1] if found else ""
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return _versions[key]

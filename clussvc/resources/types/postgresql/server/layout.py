@@ -123,7 +123,7 @@ class ReplicaLayout:
         """Return the text of a small file; empty if there is none."""
         try:
             return (self.directory / name).read_text()
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return ""
 
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
@@ -256,7 +256,7 @@ class ReplicaLayout:
         """Return whether the exit of that server was intended."""
         try:
             return self.read("stopped") == str(server)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
 
     def kill_primary(self, server: int, started: int | None) -> None:

@@ -160,7 +160,7 @@ def _record(layout: ReplicaLayout) -> dict[str, Any]:
         same = (record["token"], record["inode"]) == (_read(layout.data / TOKEN), layout.data.stat().st_ino)
         restored = _label(layout.data) not in ("", record["label"]) or (layout.data / "recovery.signal").exists()
         return dict(record) if same and not restored else {}
-    except (ValueError, KeyError, FileNotFoundError):
+    except ValueError, KeyError, FileNotFoundError:
         return {}
 
 
@@ -185,5 +185,5 @@ def _label(data: GuardedPath) -> str:
 def _read(path: GuardedPath) -> str:
     try:
         return path.read_text(errors="replace")
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ""

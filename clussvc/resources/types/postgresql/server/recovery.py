@@ -6,7 +6,6 @@ import contextlib
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.types.base import Resource
@@ -14,10 +13,8 @@ from clussvc.resources.types.postgresql.server.data_directory import processes_i
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.system.guarded import GuardedPath
 
-T = TypeVar("T")
 
-
-def wait_while_recovering(
+def wait_while_recovering[T](
     resource: Resource, data: GuardedPath, question: Callable[[], T], problem: str, *, every_ms: int = 100
 ) -> T:
     """Wait like ``wait_for``, but give up only after a whole pending timeout in which the recovery did not advance."""

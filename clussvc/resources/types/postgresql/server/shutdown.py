@@ -60,7 +60,7 @@ def _control_file(data: GuardedPath) -> bytes:
     try:
         with (data / "global" / "pg_control").open("rb") as file:
             control = file.read(_CHECKPOINT.size)
-    except (UnsafePathError, FileNotFoundError, NotADirectoryError, IsADirectoryError):
+    except UnsafePathError, FileNotFoundError, NotADirectoryError, IsADirectoryError:
         return b""
     return control if len(control) == _CHECKPOINT.size else b""
 
@@ -78,7 +78,7 @@ def _server_processes(data: GuardedPath) -> list[int]:
     """Return the postmaster and its children. Clients are waiting, so all processes are searched only if necessary."""
     try:
         postmaster = int((data / "postmaster.pid").read_text().partition("\n")[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
     try:
         return [postmaster, *map(int, Path(f"/proc/{postmaster}/task/{postmaster}/children").read_text().split())]

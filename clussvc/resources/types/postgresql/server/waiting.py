@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import fields_of
 from clussvc.plugin.types.base import Resource
 
-T = TypeVar("T")
 
-
-def wait_for(
+def wait_for[T](
     resource: Resource, question: Callable[[], T], problem: str, *, limit_ms: int | None = None, every_ms: int = 100
 ) -> T:
     """Wait like ``Resource.wait_until``, but on timeout report ``problem`` instead of the name of ``question``."""

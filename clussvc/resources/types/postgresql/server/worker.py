@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import ClassVar, Final, Protocol, TypeVar
+from typing import ClassVar, Final, Protocol
 
 from clussvc.model.errors import ClusterError, exception_text
 from clussvc.model.monitor_messages import PropertyValue
@@ -16,7 +16,6 @@ from clussvc.resources.types.postgresql.server.connection import REFUSALS
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage
 
-W = TypeVar("W", bound="Worker")
 _TRANSIENT: Final = frozenset({"no-answer", "not-permitted", "leader-refuses", *REFUSALS})
 """Errors that are normal during a restart or failover."""
 
@@ -52,7 +51,7 @@ class LocalServer:
     """Measurements for status and metrics, by name."""
     workers: list[Worker] = field(default_factory=list)
 
-    def worker(self, kind: type[W]) -> W:
+    def worker[W: Worker](self, kind: type[W]) -> W:
         """Return the worker of this class."""
         return next(each for each in self.workers if isinstance(each, kind))
 

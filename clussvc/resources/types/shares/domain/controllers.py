@@ -81,7 +81,7 @@ def _registered(controller: Controller, name: str) -> set[str]:
     resolver.nameservers = [controller.address]
     try:
         return {str(each) for each in resolver.resolve(f"{name}.", "A", lifetime=DNS_TIMEOUT_S)}
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return set()
 
 
@@ -92,9 +92,9 @@ def _published(domain: str) -> list[str]:
     name = f"_ldap._tcp.dc._msdcs.{domain}"
     try:
         records = dns.resolver.Resolver().resolve(f"{name}.", "SRV", lifetime=DNS_TIMEOUT_S)
-    except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+    except dns.resolver.NXDOMAIN, dns.resolver.NoAnswer:
         problem = f"the DNS has no record {name}: check the name of the domain, and use the domain's DNS servers"
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         problem = f"no DNS server answers for {name}: start the domain controller, or use the domain's DNS servers"
     else:
         return [str(each.target).rstrip(".") for each in sorted(records, key=lambda each: each.priority)]

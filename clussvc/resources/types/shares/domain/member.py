@@ -205,7 +205,7 @@ def require_visible(tools: Tools, path: Path) -> None:
     try:
         root = f"/proc/{int((tools.directory / SMBD_PID).read_text())}/root"
         own, _ = path.stat(), os.stat(root)  # unguarded: a link of /proc
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return  # Other checks report a missing directory or server.
     with contextlib.suppress(OSError):
         # unguarded: a link of /proc, and only identities are compared

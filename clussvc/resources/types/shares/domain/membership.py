@@ -92,7 +92,7 @@ def load(state: Path) -> Membership | None:
     try:
         stored = json.loads((state / RECORD).read_bytes())
         return Membership(**{**stored, "mapping": IdMapping(**stored["mapping"])})
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ClusterError(

@@ -195,5 +195,5 @@ def _read(table: Path | None) -> dict[str, tuple[str, ...]]:
     try:
         stored = {} if table is None else json.loads(table.read_bytes())
         return {name: tuple(str(ip_network(each)) for each in known) for name, known in stored.items()}
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return {}

@@ -6,15 +6,13 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares.nfs.access import Rule, from_exports, parse_flavors
 from clussvc.resources.types.shares.nfs.common import MANAGE_GROUPS, ROOT_ACCESS, STATE_DIRECTORY, access_of, items
 from clussvc.resources.types.shares.nfs.settings import Setting, server_setting, share_setting
-
-T = TypeVar("T")
 
 NAME_LENGTH_MAX: Final = 255
 
@@ -148,7 +146,7 @@ def parse(values: Mapping[str, PropertyValue]) -> ServerProperties:
     problems = [*_share_problems(values), *_text_problems(values)]
     paths = {name.strip("/"): path for name, path in shares(values)}
 
-    def attempt(name: str, parser: Callable[[], tuple[T, ...]]) -> tuple[T, ...]:
+    def attempt[T](name: str, parser: Callable[[], tuple[T, ...]]) -> tuple[T, ...]:
         try:
             return parser()
         except ValueError as error:

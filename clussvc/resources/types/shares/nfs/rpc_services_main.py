@@ -109,7 +109,7 @@ class Daemon:
                 if reply := self._services.answer(message, caller, time.monotonic()):
                     writer.write(rpc.record(reply))
                     await asyncio.wait_for(writer.drain(), IDLE_S)
-        except (OSError, EOFError, ValueError):
+        except OSError, EOFError, ValueError:
             pass
         finally:
             self._connections -= 1

@@ -45,7 +45,7 @@ def is_installed(module: str) -> bool:
         return True
     try:
         options = _build_options(program)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     directory = re.search(r"MODULESDIR: (.*)", options)
     built_in = f"vfs_{name}" in options.partition("Builtin modules:")[2].split()

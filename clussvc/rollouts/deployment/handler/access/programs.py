@@ -126,7 +126,7 @@ def _is_closed(directory: str, resource: Resource) -> bool:
             walk.require_access(os.X_OK)
     except UnsafePathError:
         return True
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False  # The preparation may create it.
     return False
 
@@ -134,7 +134,7 @@ def _is_closed(directory: str, resource: Resource) -> bool:
 def _uid(user: str) -> int | None:
     try:
         return owner_ids(user, "")[0]
-    except (ClusterError, ValueError):
+    except ClusterError, ValueError:
         return None
 
 

@@ -45,7 +45,7 @@ def wire() -> Iterator[Wire]:
     before = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
         subprocess.run(["unshare", "--net", "true"], check=True, capture_output=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         os.close(before)
         pytest.skip("network namespaces cannot be made here")
     import ctypes
