@@ -207,8 +207,8 @@ class NodeCore:
         if late_ms > 0:
             self._timing.measure_tick(self._heartbeats.sender.next_ms)
             if self._outages.interruptions.has_served and admission.phase is NodePhase.MEMBER:
-                self._resources.serving.pauses.woke_up(
-                    ran_ms=now_ms - paused_ms, due_ms=now_ms - late_ms, now_ms=now_ms
+                self._resources.serving.woke_up(
+                    self._resources.groups, ran_ms=now_ms - paused_ms, due_ms=now_ms - late_ms, now_ms=now_ms
                 )
         if isinstance(event, HeartbeatsReceived):
             self._receive_heartbeats(event)

@@ -185,7 +185,7 @@ class LocalResources:
         for name in self.monitors.harmless:
             self._releases.released(name, min(lease_ended_ms, context.now_ms))
         self.monitors.end_restart_pauses(context.now_ms)
-        self.serving.end_incarnation()
+        self.serving.end_incarnation(groups)
         self.groups = groups.successor()
         if context.config is not None:
             self.autonomy.follow(context.config, self.groups)

@@ -21,6 +21,11 @@ class PauseWatch:
         self._delay_ms = 0, 0
         """When the core last ran before its latest delay, and when it woke up."""
 
+    @property
+    def is_pending(self) -> bool:
+        """Whether a pause has yet to be taken."""
+        return bool(self._pauses)
+
     def woke_up(self, *, ran_ms: int, due_ms: int, now_ms: int) -> None:
         """Record that the core, which last ran at ``ran_ms``, has missed the time ``due_ms``."""
         latest_ms = max(ran_ms, due_ms)

@@ -15,8 +15,10 @@ from clussvc.core.serving.isolation import IsolationWatch
 from clussvc.core.serving.pauses import PauseWatch
 from clussvc.core.serving.silences import SilenceWatch
 from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.owner.runs import Stop
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.model.config import Config
+from clussvc.model.facts.outages import ResourceLost, StoppedToRestart
 from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaused, ResourceNotServing
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import SERVING_LEVEL, ServingChanged
@@ -53,6 +55,8 @@ class ServingReports:
         self._problems: dict[tuple[ResourceId, str], _Problem] = {}
         """What the running and the suspended resources have reported, by resource and key."""
         self._incarnation_from_ms = 0
+        self._affected: dict[GroupId, None] = {}
+        """The groups that ran when the pending pauses and silences ended. They may have stopped since."""
 
     # --- inputs -----------------------------------------------------------------------------------------------------
 
@@ -71,14 +75,45 @@ class ServingReports:
         # Its end may be the next event, before any step.
         self._open(self._gaps_of(config, groups, change.resource, change.key))
 
+    def woke_up(self, groups: OwnedGroups, *, ran_ms: int, due_ms: int, now_ms: int) -> None:
+        """Record that the core is late, before it handles what has happened meanwhile."""
+        self.pauses.woke_up(ran_ms=ran_ms, due_ms=due_ms, now_ms=now_ms)
+        if self.pauses.is_pending and self._context.config is not None:
+            self._affected |= dict.fromkeys(self._running(self._context.config, groups))
+
     def starting(self, resources: Container[ResourceId]) -> None:
         """End the problems of the earlier runs of these resources."""
         for resource, key in [*self._problems]:
             if resource in resources:
                 self._end_problem(resource, key, self._now())
 
-    def end_incarnation(self) -> None:
-        """End all gaps, because the outage of the node takes over. Those that persist begin again afterwards."""
+    def end_incarnation(self, groups: OwnedGroups) -> None:
+        """Keep the stops that could not be reported, and end all gaps, because the outage of the node takes over."""
+        for stop in groups.unsettled_stops(self._context.now_ms):
+            self._keep_stop(stop)
+        self._end_gaps()
+
+    def _keep_stop(self, stop: Stop) -> None:
+        config, node = self._context.config, self._context.name
+        resource = config.resources.get(stop.resource) if config else None
+        if resource is None:
+            return
+        cause: str = StoppedToRestart(resource=resource.name, node=node)
+        if stop.has_failed:
+            cause = ResourceLost(resource=resource.name, node=node, detail="")
+        gap = Gap(
+            group=stop.group,
+            key=self._gap_key("stop"),
+            cause=cause,
+            began=Moment.between(stop.began_ms, stop.began_ms),
+            ended=Moment.between(stop.ended_ms, stop.ended_ms),
+            certain=False,
+            planned=not stop.has_failed,
+        )
+        self.queue.add(gap)
+
+    def _end_gaps(self) -> None:
+        self._affected.clear()
         self.pauses.clear()
         self.silences.clear()
         for gap in [*self.queue.open.values()]:
@@ -86,7 +121,7 @@ class ServingReports:
 
     def begin_incarnation(self) -> None:
         """Note that the gaps that have persisted begin now."""
-        self.end_incarnation()
+        self._end_gaps()
         self._incarnation_from_ms = self._context.now_ms
 
     def export_state(self) -> dict[ResourceId, dict[str, str]]:
@@ -110,16 +145,20 @@ class ServingReports:
     def step(self, config: Config, groups: OwnedGroups, suspended: SuspendedGroups) -> None:
         """Begin and end gaps, and propose those that the log lacks."""
         context, queue = self._context, self.queue
-        pauses, silences = self.pauses.take(context.now_ms), self.silences.take()
+        if self.silences.is_pending:
+            self._affected |= dict.fromkeys(self._running(config, groups))
+        pauses, silences, affected = self.pauses.take(context.now_ms), self.silences.take(), [*self._affected]
+        if not self.pauses.is_pending and not self.silences.is_pending:
+            self._affected.clear()
         if config.level < SERVING_LEVEL:
             return
         for began, ended_ms in pauses:
             ended = Moment.between(ended_ms, ended_ms)
-            for gap in self._gaps_of_node(config, groups, OwnerPaused(node=context.name), began):
+            for gap in self._gaps_of_node(affected, OwnerPaused(node=context.name), began):
                 # A stop of the service process alone looks the same, and the resources then keep serving.
                 queue.add(replace(gap, ended=ended, certain=False))
         for began, ended in silences:
-            for gap in self._gaps_of_node(config, groups, OwnerHeardNobody(node=context.name), began):
+            for gap in self._gaps_of_node(affected, OwnerHeardNobody(node=context.name), began):
                 queue.add(replace(gap, ended=ended, certain=False))
         self.isolation.step()
         if self._problems or queue.open or self.isolation.since:
@@ -138,7 +177,7 @@ class ServingReports:
             elif resource not in suspended:
                 del self._problems[resource, key]
         if (since := self.isolation.since) is not None:
-            gaps += self._gaps_of_node(config, groups, OwnerCutOff(node=self._context.name), since)
+            gaps += self._gaps_of_node(self._running(config, groups), OwnerCutOff(node=self._context.name), since)
         current = {(gap.group, gap.key) for gap in gaps}
         for identity in sorted(self.queue.open.keys() - current):
             self.queue.end(self.queue.open[identity], self._now())
@@ -175,15 +214,15 @@ class ServingReports:
             if any(resource in replicas_of(config, primary) for primary in online):
                 yield group.id
 
-    def _gaps_of_node(
-        self, config: Config, groups: OwnedGroups, cause: OwnerPaused | OwnerHeardNobody | OwnerCutOff, began: Moment
-    ) -> Iterator[Gap]:
+    def _running(self, config: Config, groups: OwnedGroups) -> Iterator[GroupId]:
         for group in config.groups_owned_by(self._context.node):
-            resources = list(config.resources_of(group.id))
-            # A resource may have failed between the end of such a time and its report.
-            has_failed = not isinstance(cause, OwnerCutOff) and any(resource.failures for resource in resources)
-            if has_failed or any(_is_online(groups, resource) for resource in resources):
-                yield Gap(group=group.id, key=self._gap_key(cause.code), cause=cause, began=began)
+            if any(_is_online(groups, resource) for resource in config.resources_of(group.id)):
+                yield group.id
+
+    def _gaps_of_node(
+        self, groups: Iterable[GroupId], cause: OwnerPaused | OwnerHeardNobody | OwnerCutOff, began: Moment
+    ) -> list[Gap]:
+        return [Gap(group=group, key=self._gap_key(cause.code), cause=cause, began=began) for group in groups]
 
     def _gap_key(self, *parts: str) -> str:
         """Return a key that differs from those of the group's next owner, whose gaps may be reported first."""

@@ -28,6 +28,11 @@ class SilenceWatch:
         self._heard_ms: int | None = None
         self._silence: _Silence | None = None
 
+    @property
+    def is_pending(self) -> bool:
+        """Whether a silence has yet to be taken."""
+        return self._silence is not None
+
     def heartbeat_received(self, received: ReceivedHeartbeat) -> None:
         """Note a heartbeat that the table has not recorded yet."""
         heard_ms, self._heard_ms = self._heard_ms, received.received_ms

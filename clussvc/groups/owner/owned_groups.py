@@ -23,6 +23,7 @@ from clussvc.groups.owner.group_changes import update_groups
 from clussvc.groups.owner.group_table import GroupTable
 from clussvc.groups.owner.handover import outlasts_primary
 from clussvc.groups.owner.monitor_routes import MonitorRoutes
+from clussvc.groups.owner.runs import Stop
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, FailoverTrigger, Sequencer, Step
 from clussvc.groups.owner.serving import follows_group
 from clussvc.groups.owner.specs.builder import SpecBuilder
@@ -204,6 +205,11 @@ class OwnedGroups:
         successor._routes.inherit(self._routes)
         successor.mark_all_dirty()
         return successor
+
+    def unsettled_stops(self, now_ms: int) -> list[Stop]:
+        """Return the stops that the log may lack, except those of the groups that another node may have started."""
+        kept = {key for key, sequencer in self._table.sequencers.items() if not sequencer.released}
+        return [stop for stop in self._reports.runs.unsettled_stops(now_ms) if stop.group in kept]
 
     def has_released(self, group: GroupId) -> bool:
         """Return whether the group has stopped for a move."""

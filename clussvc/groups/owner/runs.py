@@ -6,8 +6,9 @@ reported separately. They only date outages (docs/decisions/outages.md).
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import zip_longest
 from typing import Final
 
 from clussvc.groups.resources.state_machine import LocalResource
@@ -31,6 +32,17 @@ class _Run:
     resource: ResourceId | None = None
     """The resource that has ended it; None if the group was no longer wanted."""
     has_failed: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stop:
+    """The time between two runs of a group."""
+
+    group: GroupId
+    resource: ResourceId
+    has_failed: bool
+    began_ms: int
+    ended_ms: int
 
 
 class GroupRuns:
@@ -87,6 +99,20 @@ class GroupRuns:
     def of_release(self, group: GroupId, now_ms: int) -> tuple[GroupRun, ...]:
         """Return all runs of a stopped group that the log has not confirmed."""
         return tuple(_with_ages(group, run, now_ms, now_ms + 1) for run in self._runs.get(group, ()))
+
+    def unsettled_stops(self, now_ms: int) -> Iterator[Stop]:
+        """Yield the stops that the log may lack. One that still lasts ends at ``now_ms``."""
+        for group in self._unsettled:
+            runs = self._runs[group]
+            for run, following in zip_longest(runs, runs[1:]):
+                if run.ended_ms is not None and run.resource is not None:
+                    yield Stop(
+                        group=group,
+                        resource=run.resource,
+                        has_failed=run.has_failed,
+                        began_ms=run.ended_ms,
+                        ended_ms=following.began_ms if following else now_ms,
+                    )
 
     def _is_hidden(self, group: GroupId, now_ms: int, changed: Container[GroupId]) -> bool:
         run, *later = self._runs[group]

@@ -40,7 +40,7 @@ class StoppedToMove(Fact, code="outage-move"):
     because: Text
 
     def wording(self) -> str:
-        return f"{self.group} was stopped on {self.node} ({self.because})"
+        return f"{self.group} was stopped on {self.node}" + (f" ({self.because})" if self.because else "")
 
 
 class StoppedToRestart(Fact, code="outage-restart"):

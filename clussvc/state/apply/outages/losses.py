@@ -189,7 +189,10 @@ def _with_narrowed_setback(recording: Recording, outage: Outage, report: ReportN
         return outage
     *earlier, (from_ms, until_ms) = outage.doubts
     stopped_by_ms = _stopped_by_ms(recording, report)
-    if not from_ms <= stopped_by_ms < until_ms:
+    # The report begins with an earlier loss if the node was admitted since then, but could not report.
+    reporter = recording.node(report.node)
+    admitted_ms = reporter.served_from_ms(len(reporter.outages) - 1) if reporter.outages else 0
+    if not max(from_ms, admitted_ms) <= stopped_by_ms < until_ms:
         return outage
     return replace(
         outage, doubts=(*earlier, (from_ms, stopped_by_ms)), setback=setback.with_fields(reported=report.because)

@@ -136,6 +136,8 @@ def _record_deletion(recording: Recording, group: Group) -> None:
     recording.note_change(group, "in-service" if editor.in_service else "offline", "absent", at_ms)
     if editor.in_service:
         editor.leave_service(at_ms)
+    elif editor.track.wanted_ms:
+        editor.abandon_start(editor.track.wanted_ms, at_ms)
     editor.track = replace(editor.track, wanted_ms=0, requested_ms=0)  # The id may be used again.
     deleted = DeletedGroup(name=group.name, parent=group.instance_of or "", owner=group.owned, deleted_ms=at_ms)
     recording.deleted = dict([*recording.deleted.items(), (group.id, deleted)][-DELETIONS_MAX:])
@@ -176,8 +178,8 @@ def _record_report(recording: Recording, update: Update) -> None:
     if isinstance(update, ReportStates):
         for failure in update.failures:
             retired.record_failure(recording, update.node, failure)
-        for run in update.runs:
-            retired.record_run(recording, run)
+    if isinstance(update, (ReportStates, GroupReleased)):
+        retired.record_runs(recording, update.node, update.runs)
 
 
 def _record_confirmation(recording: Recording, report: ReportStates | ReportStops) -> None:

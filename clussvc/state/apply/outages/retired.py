@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.model.facts.outages import ResourceLost
+from collections.abc import Sequence
+
+from clussvc.model.facts.outages import ResourceLost, StoppedToMove
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
@@ -42,9 +44,28 @@ def record_failure(recording: Recording, node: NodeId, failure: ResourceFailure)
     editor.add_late(replace(outage, certain=False), [retired.retired_ms])
 
 
-def record_run(recording: Recording, run: GroupRun) -> None:
-    """Put the outages of a deleted group in doubt for as long as it ran."""
-    if run.began_ago_ms is None or run.group in recording.after.groups or not recording.knows(run.group):
+def record_runs(recording: Recording, node: NodeId, runs: Sequence[GroupRun]) -> None:
+    """Record the stops of deleted groups, and put their outages in doubt for as long as they ran."""
+    at_ms = recording.at_ms
+    deleted = [run for run in runs if run.group not in recording.after.groups and recording.knows(run.group)]
+    for run in deleted:
+        if run.began_ago_ms is not None:
+            recording.known_group(run.group).doubt(at_ms - run.began_ago_ms, at_ms - (run.ended_ago_ms or 0))
+        if run.ended_ago_ms is not None:
+            ages_ms = (other.began_ago_ms for other in deleted if other.group == run.group)
+            starts_ms = [at_ms - age_ms for age_ms in ages_ms if age_ms is not None]
+            _record_stop(recording, node, run, at_ms - run.ended_ago_ms, starts_ms)
+
+
+def _record_stop(recording: Recording, node: NodeId, run: GroupRun, stopped_ms: int, starts_ms: list[int]) -> None:
+    editor, name = recording.known_group(run.group), recording.after.node_name(node)
+    resource = recording.retired.get(run.resource) if run.resource is not None else None
+    if resource is None or any(known.earliest_ms <= stopped_ms <= (known.ended_ms or 0) for known in editor.outages):
         return
-    ended_ms = recording.at_ms - (run.ended_ago_ms or 0)
-    recording.known_group(run.group).doubt(recording.at_ms - run.began_ago_ms, ended_ms)
+    before = recording.before.groups.get(run.group)
+    because = before.move.because if before is not None and before.move is not None else ""
+    cause: str = StoppedToMove(group=recording.deleted[run.group].name, node=name, because=because)
+    if run.has_failed:
+        cause = ResourceLost(resource=resource.name, node=name, detail="")
+    outage = editor.outage(cause, name, (stopped_ms,) * 3, planned=not run.has_failed)
+    editor.add_late(replace(outage, certain=False), starts_ms)
