@@ -38,7 +38,11 @@ build_sdist() {
 build_wheel() {
     say "Building the wheel for $1 ..."
     rm -rf build
+    # Without this, the libraries' names would contain the architecture of the machine that builds them.
+    python -c 'import sysconfig; print("build_time_vars =", sysconfig.get_config_vars() | {"SOABI_PLATFORM": ""})' \
+        >"$work/build_settings.py"
     quietly env CC="$2" LDSHARED="$2 -shared -s -Wl,-z,relro,-z,now" _PYTHON_HOST_PLATFORM="linux-$1" \
+        _PYTHON_SYSCONFIGDATA_PATH="$work" _PYTHON_SYSCONFIGDATA_NAME=build_settings \
         CFLAGS="-I$work/python/include/python$python_version -DNDEBUG -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fwrapv" \
         python -m build --no-isolation --wheel --outdir "$work/plain-$1"
     quietly auditwheel repair --wheel-dir "$work/wheel-$1" "$work/plain-$1"/*.whl

@@ -7,6 +7,8 @@ import re
 
 _TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?")
 _DURATION = re.compile(r"\b\d+(\.\d+)? ?(ms|s|min|m)\b")
+_FAILOVER_DELAY = re.compile(r"failover delay DURATION,\s+")
+"""A prediction has this part only if the program has started slowly."""
 _PROCESS = re.compile(r"\bprocess \d+")
 _SLOW_HOST = (
     # A deployment's preflight has timed out.
@@ -36,6 +38,7 @@ def _lines(text: str) -> list[str]:
         text = re.sub(remark, "", text, flags=re.MULTILINE)
     text = _TIME.sub("TIME", text)
     text = _DURATION.sub("DURATION", text)
+    text = _FAILOVER_DELAY.sub("", text)
     text = _PROCESS.sub("process ID", text)
     return [" ".join(line.split()) for line in text.splitlines() if line.strip()]
 

@@ -21,6 +21,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from clussvc.system import syscalls
 from tests.machines.agent import PORT
 
 HOST = "10.77.0.1"
@@ -142,8 +143,8 @@ class Machine:
         """Cut the power, and return when the machine is off."""
         pid_file = self.directory / "pid"
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            process = os.pidfd_open(int(pid_file.read_text()))
-            signal.pidfd_send_signal(process, signal.SIGKILL)
+            process = syscalls.pidfd_open(int(pid_file.read_text()))
+            syscalls.pidfd_send_signal(process, signal.SIGKILL)
             select.select([process], [], [], LIMIT_S)
             os.close(process)
         pid_file.unlink(missing_ok=True)

@@ -21,6 +21,8 @@ import sys
 import time
 from pathlib import Path
 
+from clussvc.system.syscalls import pidfd_open
+
 CLEANUP_TIMEOUT_S = 20
 
 INSIDE = r"""
@@ -71,7 +73,7 @@ def main() -> int:
             )  # fmt: skip
         ends = select.poll()
         ends.register(0, select.POLLIN | select.POLLHUP)
-        ends.register(os.pidfd_open(machine.pid), select.POLLIN)
+        ends.register(pidfd_open(machine.pid), select.POLLIN)
         ends.poll()
     finally:
         remove(home)

@@ -119,12 +119,11 @@ def _gid(group: str | int) -> int:
 def _limit(name: str, value: int | str) -> str:
     if name not in LIMITS:
         raise ClusterError("bad-limit", f"there is no limit {name!r}; there are {', '.join(LIMITS)}")
-    number = resource.RLIM_INFINITY if value == "unlimited" else value
-    if not isinstance(number, int) or isinstance(number, bool) or number < resource.RLIM_INFINITY:
+    number = resource.RLIM_INFINITY if value in ("unlimited", -1) else value
+    if not isinstance(number, int) or isinstance(number, bool) or number < 0:
         raise ClusterError("bad-limit", f"the limit {name} is {value!r}; give a number, or 'unlimited'")
     _, hard = resource.getrlimit(LIMITS[name])
-    more = hard != resource.RLIM_INFINITY and (number == resource.RLIM_INFINITY or number > hard)
-    if more and not _may_raise_limits():
+    if number > hard and not _may_raise_limits():
         raise ClusterError(
             "not-permitted",
             f"the limit {name} cannot be {value}: the hard limit of the cluster service is {hard}",

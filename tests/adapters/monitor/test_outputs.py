@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -55,16 +56,17 @@ def test_a_pipe_is_closed_when_its_last_writer_has_gone() -> None:
     assert not spool.is_in_use()
 
 
-def test_a_program_gets_no_sigpipe_when_the_monitor_has_crashed() -> None:
-    monitor_end, program_end = os.pipe()
-    monitor = os.fork()
-    if not monitor:
-        output = Spool(PipeReader()).open()
-        line = f"while kill -0 {os.getpid()} 2>/dev/null; do sleep 0.01; done; echo late && echo alive >&{program_end}"
-        subprocess.Popen(["bash", "-c", line], stdout=output, pass_fds=[program_end])
-        os.kill(os.getpid(), signal.SIGKILL)
-    os.close(program_end)
-    os.waitpid(monitor, 0)
+def crash_after_starting_a_program() -> None:
+    report = os.dup(1)
+    output = Spool(PipeReader()).open()
+    line = f"while kill -0 {os.getpid()} 2>/dev/null; do sleep 0.01; done; echo late && echo alive >&{report}"
+    subprocess.Popen(["bash", "-c", line], stdout=output, pass_fds=[report])
+    os.kill(os.getpid(), signal.SIGKILL)
 
-    with open(monitor_end) as report:
-        assert "alive\n" == report.read()
+
+def test_a_program_gets_no_sigpipe_when_the_monitor_has_crashed() -> None:
+    code = f"import {__name__} as tests; tests.crash_after_starting_a_program()"
+
+    with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True) as monitor:
+        monitor.wait()
+        assert "alive\n" == monitor.stdout.read()

@@ -1,5 +1,6 @@
 """The AppArmor remedy, against a fake kernel. The real one runs in ``script/test-kernels``."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -50,7 +51,7 @@ def test_a_preloaded_library_needs_a_rule_if_it_is_installed(policy, monkeypatch
 
     remedy = missing_rules([server], Path("/run"))["/opt/served"]
 
-    assert '/_syncops_directory.abi3.so" mr,' in remedy
+    assert re.search(r'/_syncops_directory\.abi3[\w-]*\.so" mr,', remedy)
     assert remedy.count(" mr,") == 1
 
 

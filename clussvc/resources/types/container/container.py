@@ -349,7 +349,7 @@ class Container(ServerType):
         yield from ("--replace", f"--name={self._name}", "--pull=never", f"--env-file={variables}")
         for limit in ("nofile", "nproc"):  # podman's defaults may exceed this node's hard limits.
             declared = self.text("OpenFilesLimit") if limit == "nofile" else ""
-            yield f"--ulimit={limit}={declared or min(getrlimit(LIMITS[limit])[1] % 2**63, LIMIT_MAX[limit])}"
+            yield f"--ulimit={limit}={declared or min(getrlimit(LIMITS[limit])[1], LIMIT_MAX[limit])}"
         if account := ":".join(filter(None, settings.account_of(self.values))):
             yield f"--user={account}"
         if self.values.get(settings.PRIVILEGED_PORTS) == 1:

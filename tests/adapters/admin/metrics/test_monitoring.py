@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import time
+import urllib.error
 import urllib.parse
 import urllib.request
 from pathlib import Path
@@ -119,6 +120,9 @@ def until(look):
     while time.monotonic() < end_s:
         try:
             found = look()
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            found = None
         except OSError:
             found = None
         if found:
