@@ -33,6 +33,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
     TakeOffline,
     TerminateResource,
+    WarningChanged,
 )
 from clussvc.model.resources.resource_type import TypeDeclaration, check_kinds, complete_private, missing_values
 from clussvc.model.settings import PROFILES
@@ -289,11 +290,7 @@ class _LifecycleTest:
 
     def _collect_output(self) -> None:
         """Add the resource's warnings and output to the result."""
-        warned = [
-            report.text
-            for report in self._monitor.reports
-            if isinstance(report, ResourceLogged) and report.level is not LogLevel.INFORMATION
-        ]
+        warned = [text for text in map(_warning_in, self._monitor.reports) if text]
         self._outcome.said += dict.fromkeys(warned)
         known = " ".join(step.trouble for step in self._outcome.steps)
         pattern = installed_types().find(self._spec.type).fatal_warnings
@@ -305,6 +302,15 @@ class _LifecycleTest:
         entries = StoredLog(store_directory(self._directory.parent), NAME).backwards()
         printed = itertools.islice((readable(entry.text) for entry in entries if entry.kind == "output"), LAST_LINES)
         self._outcome.said += reversed([*printed])
+
+
+def _warning_in(report: MonitorReport) -> str:
+    match report:
+        case WarningChanged():
+            return report.text
+        case ResourceLogged() if report.level is not LogLevel.INFORMATION:
+            return report.text
+    return ""
 
 
 def _last_lines(log: Path) -> Sequence[str]:

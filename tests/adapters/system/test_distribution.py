@@ -106,7 +106,7 @@ def test_a_link_on_path_is_not_another_postgresql(tmp_path):
     ("release", "type_name", "values", "hint"),
     [
         ("debian", "PostgreSQL", {}, "(nothing is in /usr/lib/postgresql): install the package postgresql, or"),
-        ("rhel9", "PostgreSQL", {}, "this node: install the package postgresql-server, or"),
+        ("rhel9", "PostgreSQL", {}, "not installed: install the package postgresql-server, or"),
         ("fedora", "DHCP Service", {"Scopes": ("10.0.0.0/24",)}, "install the package kea;"),
         ("ubuntu", "OCF Agent", {"Agent": "ocf:heartbeat:nosuch"}, "resource-agents-base and resource-agents-extra"),
         ("rhel9", "Kernel NFS Share", {}, "install the package nfs-utils"),
