@@ -28,8 +28,8 @@ from clussvc.state.updates import GroupRun, ResourceFailure
 _NOTICED_AT_ONCE: Final = (ProcessEnded, ServerExited, MonitorFailed, ForcedFailure)
 _STILL_RUNNING: Final = (MonitorFailed, ForcedFailure)
 """After these failures a resource may serve until it is terminated."""
-_CLEANUP_MS: Final = 200
-"""The exit of a server is reported only after the processes that it has left have ended."""
+_EXIT_MS: Final = 200
+"""How long a server or a monitor may take to exit after clients have lost it. A monitor's programs die first."""
 _REPORT_MS: Final = 40
 """The usual delay of a report. Nothing is in doubt for so short a time."""
 _TERMINATION_MS: Final = 80
@@ -247,8 +247,8 @@ class ResourceOutages:
         was_checked = bool(detail) and not any(kind.occurs_in(detail) for kind in _NOTICED_AT_ONCE)
         if is_up(self._earlier(resource)) and was_checked:
             earliest_ms -= resource.is_alive_poll_interval_ms or type_of(config, resource).is_alive_interval_ms
-        elif ServerExited.occurs_in(detail):
-            earliest_ms -= _CLEANUP_MS
+        elif MonitorFailed.occurs_in(detail) or ServerExited.occurs_in(detail):
+            earliest_ms -= _EXIT_MS
         name = config.node_name(node)
         cause = ResourceLost(resource=resource.name, node=name, detail=detail)
         outage = self._editor.outage(cause, name, (earliest_ms, failed_ms, failed_ms))
