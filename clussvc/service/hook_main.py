@@ -10,6 +10,7 @@ import os
 import shlex
 import subprocess
 import sys
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -77,7 +78,7 @@ def _of_events(events: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 def _of_alert(alert: Mapping[str, Any], events: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Describe an alert: its subject, its problems with their next steps, and its events."""
     subject = _one_line(alert["subject"])
-    paragraphs = [subject, "\n".join(map(_problem_lines, alert["problems"])), "\n".join(map(_event_lines, events))]
+    paragraphs = [subject, "\n".join(map(_problem_lines, alert["problems"])), _counted_events(events)]
     if alert["omitted"]:
         paragraphs.append(f"{alert['omitted']} more are shown by 'cluster status' and 'cluster events list'.")
     if alert["state"] == "resolved":
@@ -89,6 +90,19 @@ def _problem_lines(problem: Mapping[str, Any]) -> str:
     cause = "" if problem["cause"] in ("", problem["summary"]) else f"\nCause: {problem['cause']}"
     step = f"\nNext step: {problem['next_step']}" if problem["next_step"] else ""
     return _indented(f"- {problem['summary']}{cause}{step}")
+
+
+def _counted_events(events: Sequence[Mapping[str, Any]]) -> str:
+    """List the first event of each kind, object and node, with the number of its repetitions."""
+    alike = defaultdict(list)
+    for event in events:
+        alike[event["name"], event["object"], event["node"]].append(event)
+    lines = []
+    for first, *repeated in alike.values():
+        lines.append(_event_lines(first))
+        if repeated:
+            lines.append(f"  {len(repeated)} more of this kind, the last at {format_time(repeated[-1]['at_ms'])}.")
+    return "\n".join(lines)
 
 
 def _event_lines(event: Mapping[str, Any]) -> str:

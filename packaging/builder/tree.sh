@@ -84,7 +84,8 @@ add_product() {
     rm -rf "${site:?}/bin" "$site"/*.dist-info/{RECORD,direct_url.json} "$share"/{zsh,doc/clussvc/man}
     find "$site" -name '*.so' -exec strip {} +
     find "$site" \( -name '*.[ch]' -o -name '*.pyx' -o -name '*.pxd' \) -delete
-    echo /usr/local/lib/clussvc/python >"$site/local.pth"
+    # With a plain path, Python would print an error at every start until the directory exists.
+    echo 'import sys; sys.path.append("/usr/local/lib/clussvc/python")' >"$site/local.pth"
     # PYTHONPATH can add modules, but must not replace the bundled ones.
     echo 'import sys; sys.path.sort(key=lambda each: not each.startswith("/usr/lib/clussvc/"))' >"$site/bundled-first.pth"
     # Cluster configurations store this path, so it must not change with the release.

@@ -28,7 +28,7 @@ def root(tmp_path):
     (site,) = shipped.glob("lib/*/site-packages")
     write(site, "clussvc/__init__.py", "clussvc/system/native.py", "clussvc/service/main.py")
     write(site, "clussvc-9.dist-info/METADATA", "resource_scripts/redis.py")
-    write(site, "local.pth", text=str(tmp_path / LOCAL))
+    write(site, "local.pth", text=f'import sys; sys.path.append("{tmp_path / LOCAL}")')
     write(site, "bundled-first.pth", text='import sys; sys.path.sort(key=lambda each: "/usr/lib/clussvc/" not in each)')
     write(tmp_path, "usr/share/clussvc/scripts/redis.py", text="new")
     return tmp_path

@@ -93,7 +93,9 @@ def firing(
     stopped = (problem for problem in others if problem.health in (Health.FAILED, Health.UNKNOWN))
     down = [*dict.fromkeys(problem.group for problem in stopped if problem.group not in ("", root.group))]
     failed = {problem.group for problem in problems.values() if problem.health is Health.FAILED}
-    effects = [*_effects(events, failed)]
+    still_down = _moved_and_down(config, events)
+    effects = [*_effects(events, failed.union(still_down))]
+    down += [name for name in still_down if name not in (*down, root.group)]
     if root.group in failed and root.kind == "resource" and root.code == "resource-failed":
         down.insert(0, root.group)
     if down:
@@ -121,10 +123,11 @@ def firing(
 
 def occurred(config: Config, incident: str, events: Sequence[HistoryEntry], at_ms: int) -> Alert:
     """Return the alert for events that have left no problem."""
+    effects = _effects(events, _moved_and_down(config, events))
     return Alert(
         incident=incident,
         state=AlertStage.OCCURRED,
-        subject=facts.AlertOccurred(cause=_root_event(config, events), effects=_effects(events)),
+        subject=facts.AlertOccurred(cause=_root_event(config, events), effects=effects),
         severity=_severity(events),
         began_ms=min(entry.at_ms for entry in events),
         at_ms=at_ms,
@@ -162,6 +165,13 @@ def _root_event(config: Config, events: Sequence[HistoryEntry]) -> str:
     runs_there = resource is not None and config.node_name(config.groups[resource.group].owned) == record.node
     is_online = resource is not None and resource.state is ResourceState.ONLINE
     return facts.ResourceHadFailed(resource=record.object, node=record.node, was_restarted=runs_there and is_online)
+
+
+def _moved_and_down(config: Config, events: Sequence[HistoryEntry]) -> list[str]:
+    """Return the moved groups whose outage continues, such as a crash loop that has an earlier alert."""
+    down = {outage.name for outage in config.outages.open if outage.kind == "group"}
+    moved = (entry.record.object for entry in events if entry.record.name == "group.moved")
+    return [name for name in dict.fromkeys(moved) if name in down]
 
 
 def _effects(events: Sequence[HistoryEntry], failed: Container[str] = ()) -> tuple[str, ...]:

@@ -28,6 +28,8 @@ WAIT_MS: Final = 5_000
 """How long a problem must last, and how long an alert waits for further events."""
 CHECK_WAIT_MS: Final = 15_000
 """How long the failure of a check must last beyond the check's interval."""
+RELAPSE_MS: Final = 300_000
+"""If a check fails again within this time, its earlier failures count towards that wait."""
 HOLD_MS: Final = 20_000
 """How long a due alert waits for a failover to finish."""
 CLEAR_MS: Final = 10_000
@@ -59,6 +61,8 @@ class Observation:
 class _Pending:
     problem: Problem
     since_ms: int
+    earlier_ms: int = 0
+    """How long the problem has lasted in its previous episodes."""
     is_expected: bool = False
     is_certain: bool = False
     """An event has reported the problem, so it alerts even if it has ended."""
@@ -92,6 +96,8 @@ class Tracker:
         self._redact = redact
         self._incidents = [_opened(incident, now_ms) for incident in stored.incidents]
         self._pending: dict[AlertKey, _Pending] = {}
+        self._relapses: dict[AlertKey, _Pending] = {}
+        """The failures of checks that have ended without an alert. ``since_ms`` is when they ended."""
         self._events: deque[_Event] = deque(maxlen=EVENTS_MAX)
         self._context: deque[_Event] = deque(maxlen=EVENTS_MAX)
         self._sent_ms: dict[AlertKey, list[int]] = {}
@@ -180,6 +186,7 @@ class Tracker:
         known = {key for incident in self._incidents for key in incident.seen_ms}
         previous = self._pending
         self._pending = {key: pending for key, pending in previous.items() if pending.is_certain}
+        self._follow_relapses(previous, seen)
         for key, problem in seen.problems.items():
             if key in known or policy.is_muted(seen.config, problem):
                 continue
@@ -187,7 +194,7 @@ class Tracker:
             if incident is not None:
                 incident.seen_ms[key] = seen.now_ms
                 continue
-            pending = previous.get(key) or _Pending(problem=problem, since_ms=seen.now_ms)
+            pending = previous.get(key) or self._new_pending(key, problem, seen.now_ms)
             pending.problem = problem
             self._pending[key] = pending
         # The event of a change may arrive a moment after its effect.
@@ -198,6 +205,18 @@ class Tracker:
             affected = self._changes.affected_groups(seen.config, groups, seen.now_ms)
             for pending in effects:
                 pending.is_expected = pending.is_expected or pending.problem.group in affected
+
+    def _follow_relapses(self, previous: Mapping[AlertKey, _Pending], seen: Observation) -> None:
+        oldest_ms = seen.now_ms - RELAPSE_MS
+        self._relapses = {key: ended for key, ended in self._relapses.items() if ended.since_ms >= oldest_ms}
+        for key, pending in previous.items():
+            if key not in seen.problems and pending.problem.code in policy.CHECK_RESULTS and not pending.is_expected:
+                lasted_ms = pending.earlier_ms + seen.now_ms - pending.since_ms
+                self._relapses[key] = replace(pending, since_ms=seen.now_ms, earlier_ms=lasted_ms)
+
+    def _new_pending(self, key: AlertKey, problem: Problem, now_ms: int) -> _Pending:
+        ended = self._relapses.pop(key, None)
+        return _Pending(problem=problem, since_ms=now_ms, earlier_ms=ended.earlier_ms if ended else 0)
 
     def _place_events(self, seen: Observation) -> None:
         """Leave each event that an open incident explains to its all-clear."""
@@ -265,6 +284,7 @@ class Tracker:
         problems = messages.by_precedence(
             {key: pending.problem for key, pending in self._pending.items() if key in chosen}
         )
+        lasted_ms = seen.now_ms - min([began_ms, *(self._pending[key].since_ms for key in problems)])
         self._pending = {
             key: pending for key, pending in self._pending.items() if key not in chosen and not pending.is_certain
         }
@@ -279,7 +299,7 @@ class Tracker:
         if not problems:
             yield messages.occurred(seen.config, identity, entries, seen.wall_ms)
             return
-        stored = self._described(identity, seen.wall_ms - (seen.now_ms - began_ms), problems)
+        stored = self._described(identity, seen.wall_ms - lasted_ms, problems)
         self._incidents.append(_opened(stored, seen.now_ms))
         yield messages.firing(seen.config, stored, problems, entries, self._redact, seen.wall_ms)
 
@@ -345,7 +365,7 @@ def _wait_ms(config: Config, pending: _Pending) -> int:
     if policy.is_transition(problem) or (is_expected and problem.health is not Health.FAILED):
         return PATIENCE_MS
     if problem.code in policy.CHECK_RESULTS:
-        return CHECK_WAIT_MS + policy.check_interval_ms(config, problem)
+        return max(0, CHECK_WAIT_MS + policy.check_interval_ms(config, problem) - pending.earlier_ms)
     return OUTAGE_PATIENCE_MS if is_expected else WAIT_MS
 
 

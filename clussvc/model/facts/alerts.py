@@ -150,4 +150,4 @@ class QuorumForced(Fact, code="audit.force_quorum"):
     nodes: tuple[str, ...]
 
     def wording(self) -> str:
-        return f"Quorum was forced on {joined(self.nodes)}. Changes that only other nodes had stored are lost."
+        return f"Quorum was forced on {joined(self.nodes)}, without any changes that only other nodes had stored."

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from clussvc.model.user_input.channel_settings import relay_of
@@ -108,3 +110,14 @@ def test_a_stored_header_with_a_line_break_is_not_sent():
     with web_server() as server, pytest.raises(ValueError, match="line break"):
         post(f"http://{server.address}/", NotifyWebhookHeaders="X-Team: ops\r\nX-Other: 1")
     assert not server.requests
+
+
+def test_an_alert_lists_a_repeated_event_once(tmp_path):
+    events = [
+        {"at_ms": 0, "message": f"Failed on {node}.", "name": "failed", "object": "APP", "node": node}
+        for node in "-ABAA"
+    ]
+    alert = {"subject": "APP fails", "problems": [], "omitted": 0, "state": "firing"}
+    deliver("NotifyProgram", f"tee {tmp_path}/sent", "C", events, "", {}, alert)
+    text = json.loads((tmp_path / "sent").read_text())["text"]
+    assert (1, 1, 1) == (text.count("on A."), text.count("2 more"), text.count("on B."))

@@ -8,7 +8,9 @@ from clussvc.diagnostics.alerts import policy
 from clussvc.diagnostics.alerts.own_changes import OwnChanges
 from clussvc.diagnostics.alerts.tracker import PATIENCE_MS, Observation, Tracker
 from clussvc.diagnostics.problem_codes import ALL
+from clussvc.model.outages.ledger import Ledger, Track
 from clussvc.model.outages.open_incidents import AlertState
+from clussvc.model.outages.outage import Outage
 from clussvc.model.problems import Health, Problem
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
@@ -153,3 +155,30 @@ def test_the_policy_names_only_known_codes():
 def test_selected_events_replace_alerts_unless_both_are_set():
     settings = [{}, {"NotifyEvents": "error"}, {"NotifyEvents": "error", "NotifyAlerts": "on"}]
     assert [alert_mode(replace(cluster(), private=private).setting) for private in settings] == ["on", "off", "on"]
+
+
+def test_short_failures_of_a_check_add_up_unless_they_are_rare(sender):
+    outage = problem("server-not-ready", health=Health.FAILED)
+    for _ in range(5):
+        assert sender.see(6, outage) + sender.see(400) == []
+    for _ in range(2):
+        assert sender.see(6, outage) + sender.see(15) == []
+    assert outline(sender.see(6, outage) + sender.see(15)) == [("firing", "server-not-ready"), ("resolved",)]
+
+
+def test_an_incident_begins_with_its_first_problem(sender):
+    began_ms = sender.now_ms + 1_000
+    (alert,) = sender.see(30, problem("server-not-ready", health=Health.FAILED))
+    assert alert.began_ms == began_ms
+
+
+def test_a_group_that_is_still_down_is_not_called_moved(sender):
+    times = dict.fromkeys(("earliest_ms", "began_ms", "latest_ms"), 1)
+    row = Outage(
+        id="1", kind="group", subject="DB", name="DB", node="n1", cause="", planned=False, ended_ms=None, **times
+    )
+    sender.config = replace(sender.config, outages=Ledger(groups={"DB": Track(outages=(row,))}))
+    moved = Record(name="group.moved", message="Text.", kind="group", object="DB", node="n2")
+    sender.tracker.add_event(HistoryEntry(cursor=1, at_ms=sender.now_ms, record=moved), sender.now_ms + 1_000)
+    (alert,) = sender.see(30, DOWN)
+    assert [effect.code for effect in alert.subject.effects] == ["alert-groups-not-online"]
