@@ -57,6 +57,18 @@ SIZED_REGRESSIONS = (
     # A service died while a replacement monitor was starting, and the simulated monitor never cleaned up leftovers.
     (20_070_767, 3),
 )
+OUTAGE_REGRESSIONS = (
+    # An instance was removed right after a pause, and before that was reported.
+    87_459_223,
+    # An instance was removed by the entry that reported its failure.
+    36_987_344,
+    # A failure was refused as stale, because the owner had lost its lease.
+    80_449_328,
+    # A node's report of an earlier loss narrowed a later one.
+    4_936_930,
+    # A group arrived after its new owner's silence, and before that was reported.
+    7_578_305,
+)
 STATUS_REGRESSIONS = (
     # The owner's silence began, or was first counted, well after it had lost power.
     1115,
@@ -135,6 +147,11 @@ def test_former_false_positive_passes(seed: int, nodes: int) -> None:
 @pytest.mark.parametrize("seed", STATUS_REGRESSIONS)
 def test_status_and_history_are_true(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed, log="ordered")))
+
+
+@pytest.mark.parametrize("seed", OUTAGE_REGRESSIONS)
+def test_outages_are_true(seed: int) -> None:
+    assert_passed(run_scenario(draw_scenario(seed)))
 
 
 def test_group_is_taken_offline_while_its_resource_ignores_a_stop_request() -> None:

@@ -55,8 +55,9 @@ class ServingReports:
         self._problems: dict[tuple[ResourceId, str], _Problem] = {}
         """What the running and the suspended resources have reported, by resource and key."""
         self._incarnation_from_ms = 0
-        self._affected: dict[GroupId, None] = {}
-        """The groups that ran when the pending pauses and silences ended. They may have stopped since."""
+        self._paused: list[GroupId] = []
+        self._silenced: list[GroupId] | None = None
+        """The groups that ran when the pending pauses and the pending silence ended. They may have stopped since."""
 
     # --- inputs -----------------------------------------------------------------------------------------------------
 
@@ -77,9 +78,10 @@ class ServingReports:
 
     def woke_up(self, groups: OwnedGroups, *, ran_ms: int, due_ms: int, now_ms: int) -> None:
         """Record that the core is late, before it handles what has happened meanwhile."""
+        was_pending = self.pauses.is_pending
         self.pauses.woke_up(ran_ms=ran_ms, due_ms=due_ms, now_ms=now_ms)
-        if self.pauses.is_pending and self._context.config is not None:
-            self._affected |= dict.fromkeys(self._running(self._context.config, groups))
+        if self.pauses.is_pending and not was_pending and self._context.config is not None:
+            self._paused = [*self._running(self._context.config, groups)]
 
     def starting(self, resources: Container[ResourceId]) -> None:
         """End the problems of the earlier runs of these resources."""
@@ -113,7 +115,7 @@ class ServingReports:
         self.queue.add(gap)
 
     def _end_gaps(self) -> None:
-        self._affected.clear()
+        self._silenced = None
         self.pauses.clear()
         self.silences.clear()
         for gap in [*self.queue.open.values()]:
@@ -145,20 +147,20 @@ class ServingReports:
     def step(self, config: Config, groups: OwnedGroups, suspended: SuspendedGroups) -> None:
         """Begin and end gaps, and propose those that the log lacks."""
         context, queue = self._context, self.queue
-        if self.silences.is_pending:
-            self._affected |= dict.fromkeys(self._running(config, groups))
-        pauses, silences, affected = self.pauses.take(context.now_ms), self.silences.take(), [*self._affected]
-        if not self.pauses.is_pending and not self.silences.is_pending:
-            self._affected.clear()
+        if not self.silences.is_pending:
+            self._silenced = None
+        elif self._silenced is None:
+            self._silenced = [*self._running(config, groups)]
+        pauses, silences = self.pauses.take(context.now_ms), self.silences.take()
         if config.level < SERVING_LEVEL:
             return
         for began, ended_ms in pauses:
             ended = Moment.between(ended_ms, ended_ms)
-            for gap in self._gaps_of_node(affected, OwnerPaused(node=context.name), began):
+            for gap in self._gaps_of_node(self._paused, OwnerPaused(node=context.name), began):
                 # A stop of the service process alone looks the same, and the resources then keep serving.
                 queue.add(replace(gap, ended=ended, certain=False))
         for began, ended in silences:
-            for gap in self._gaps_of_node(affected, OwnerHeardNobody(node=context.name), began):
+            for gap in self._gaps_of_node(self._silenced or (), OwnerHeardNobody(node=context.name), began):
                 queue.add(replace(gap, ended=ended, certain=False))
         self.isolation.step()
         if self._problems or queue.open or self.isolation.since:
