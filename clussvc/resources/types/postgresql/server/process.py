@@ -34,7 +34,11 @@ from clussvc.resources.types.postgresql.server.origin import (
 )
 from clussvc.resources.types.postgresql.server.recovery import wait_while_recovering
 from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
-from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
+from clussvc.resources.types.postgresql.server.timelines import (
+    newest_timeline,
+    remove_diverged_histories,
+    remove_unfinished_copy,
+)
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.system import masking
 from clussvc.system.syscalls import pidfd_open
@@ -190,7 +194,9 @@ class ServerProcess:
 
         Only a running server can be compared with the primary, so ``_repair`` decides later whether to rewind them.
         """
-        removed = remove_diverged_histories(self._layout.data, self.settings.control())
+        control = self.settings.control()
+        remove_unfinished_copy(self._layout.data, control)
+        removed = remove_diverged_histories(self._layout.data, control)
         if removed:
             self._resource.log_information(
                 f"the data in {self._layout.data} have diverged from timeline {removed[0]}, and start on their own"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -17,6 +18,8 @@ from clussvc.model.resources.replicas import WalPosition
 from clussvc.system.guarded import GuardedPath
 
 PLACEHOLDER: Final = "# The cluster skipped this timeline number.\n"
+_PAGE_ADDRESS_OFFSET: Final = 8
+"""The position of xlp_pageaddr in the header of a WAL page."""
 _ENTRY: Final = re.compile(r"^[ \t]*(\d+)\t([0-9A-Fa-f]+)/([0-9A-Fa-f]+).*\n?", re.MULTILINE)
 
 
@@ -201,6 +204,35 @@ def remove_diverged_histories(data: GuardedPath, control: Mapping[str, str]) -> 
         removed.append(newest)
     remove_unfollowed_histories(data)
     return removed
+
+
+def remove_unfinished_copy(data: GuardedPath, control: Mapping[str, str]) -> None:
+    """Remove the first segment of the newest timeline if it ends before the fork, and so has none of its own WAL.
+
+    A standby receives that segment from its start. If it is killed early, PostgreSQL prefers the stub to the parent
+    timeline's complete segment, and fails at every start.
+    """
+    timeline, segment_bytes = newest_timeline(data), int(control["Bytes per WAL segment"])
+    ancestors = parse_history(read_history(data, timeline))
+    fork, page_bytes = max(ancestors.values(), default=0), int(control["WAL block size"])
+    if not fork % segment_bytes:
+        return
+    suffix = segment_suffix(fork, segment_bytes)
+    copy = data / "pg_wal" / f"{timeline:08X}{suffix}"
+    has_original = any((data / "pg_wal" / f"{ancestor:08X}{suffix}").exists() for ancestor in ancestors)
+    if has_original and copy.exists() and not _has_pages_from(copy, fork - 1, segment_bytes, page_bytes):
+        copy.unlink()
+
+
+def _has_pages_from(segment: GuardedPath, offset: int, segment_bytes: int, page_bytes: int) -> bool:
+    """Return whether the page at this WAL offset or a later one was written. A recycled file has older addresses."""
+    start = offset - offset % segment_bytes
+    with segment.open("rb") as file:
+        for address in range(offset - offset % page_bytes, start + segment_bytes, page_bytes):
+            file.seek(address - start + _PAGE_ADDRESS_OFFSET)
+            if int.from_bytes(file.read(8), sys.byteorder) == address:
+                return True
+    return False
 
 
 def remove_abandoned_segments(data: GuardedPath) -> None:

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+import sys
 import threading
 from pathlib import Path
 from types import SimpleNamespace
@@ -22,6 +23,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     history_name,
     read_history,
     remove_diverged_histories,
+    remove_unfinished_copy,
     remove_unfollowed_histories,
 )
 from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
@@ -70,6 +72,25 @@ def test_a_fetched_history_is_removed_unless_the_data_have_followed_it(
     remove_unfollowed_histories(tmp_path)
 
     assert stays == bool(read_history(tmp_path, 3))
+
+
+@pytest.mark.parametrize(
+    ("pages", "has_original", "stays"),
+    [(range(16), True, False), (range(16), False, True), (range(33), True, True), ([0, 40], True, True)],
+)
+def test_a_segment_that_ends_before_its_timeline_begins_is_removed(tmp_path, pages, has_original, stays):
+    wal = tmp_path / "pg_wal"
+    wal.mkdir()
+    (wal / history_name(2)).write_text("1\t0/140010\treason\n")  # In page 32 of segment 1.
+    copy = wal / f"{2:08X}{1:016X}"
+    recycled = (page * 8_192 + (2**20 if page in pages else 0) for page in range(128))
+    copy.write_bytes(b"".join((bytes(8) + at.to_bytes(8, sys.byteorder)).ljust(8_192, b"x") for at in recycled))
+    if has_original:
+        (wal / f"{1:08X}{1:016X}").touch()
+
+    remove_unfinished_copy(tmp_path, {"Bytes per WAL segment": str(2**20), "WAL block size": "8192"})
+
+    assert stays == copy.exists()
 
 
 @pytest.mark.parametrize(
