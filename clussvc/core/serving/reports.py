@@ -179,7 +179,8 @@ class ServingReports:
             elif resource not in suspended:
                 del self._problems[resource, key]
         if (since := self.isolation.since) is not None:
-            gaps += self._gaps_of_node(self._running(config, groups), OwnerCutOff(node=self._context.name), since)
+            online = self._running(config, groups, (ResourceState.ONLINE,))
+            gaps += self._gaps_of_node(online, OwnerCutOff(node=self._context.name), since)
         current = {(gap.group, gap.key) for gap in gaps}
         for identity in sorted(self.queue.open.keys() - current):
             self.queue.end(self.queue.open[identity], self._now())
@@ -216,9 +217,11 @@ class ServingReports:
             if any(resource in replicas_of(config, primary) for primary in online):
                 yield group.id
 
-    def _running(self, config: Config, groups: OwnedGroups) -> Iterator[GroupId]:
+    def _running(
+        self, config: Config, groups: OwnedGroups, states: Container[ResourceState] = _RUNNING
+    ) -> Iterator[GroupId]:
         for group in config.groups_owned_by(self._context.node):
-            if any(_is_online(groups, resource) for resource in config.resources_of(group.id)):
+            if any(groups.state_of(resource.id) in states for resource in config.resources_of(group.id)):
                 yield group.id
 
     def _gaps_of_node(

@@ -74,7 +74,7 @@ def test_group_is_online_with_the_address_of_its_owner(by_owners):
 @pytest.mark.parametrize(
     ("target", "name", "bug", "by_owners"),
     [
-        (sequencer, "is_subnet_missing", lambda _: False, False),
+        (sequencer.SubnetMissing, "occurs_in", lambda _: False, False),
         (sequencer, "dispensable", lambda missing, _: set(missing), False),
         (status, "without_spares", lambda resources: resources, False),
         (alternatives, "dispensable", lambda *_: set(), True),

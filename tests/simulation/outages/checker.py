@@ -36,6 +36,7 @@ from clussvc.state.apply.outages.recorder import record_outages
 from clussvc.state.updates import Proposal, ReportNodeOutage, ReportServing, ReportStates, Update
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
+from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.components.scheduler import WALL_START_MS
 
 if TYPE_CHECKING:
@@ -74,6 +75,10 @@ class OutageChecker:
         """The slowest timing so far. A node may use it for a while after a change."""
         self._undated_start_ms = 0
         """At level 4, the slowest start that was injected. Its reports have no ages."""
+        self._slow_stop_ms = 0
+        """The slowest stop that was injected, if it is longer than WIDTH_MS allows for."""
+        self._monitors: list[SimMonitor] = []
+        """Those of the last sample. One that is killed may have been replaced by the next."""
         self._pauses: dict[NodeId, list[_Sample]] = defaultdict(list)
         self._reported_ms: dict[NodeId, int] = {}
         """When each node made its latest proposal that was committed."""
@@ -112,6 +117,9 @@ class OutageChecker:
         sample = _Sample(WALL_START_MS + world.now_ms, world.config, set(), set(), set(), self._has_fault())
         self._samples.append(sample)
         self._slowest = max(self._slowest, world.timing, key=lambda timing: timing.lease_ms)
+        self._monitors = [monitor for machine in world.nodes.values() for monitor in machine.monitors.values()]
+        if world.behaviour.stop_ms[1] > WIDTH_MS:
+            self._slow_stop_ms = max(self._slow_stop_ms, round(world.behaviour.stop_ms[1]))
         if world.level < FACTS_LEVEL:
             self._undated_start_ms = max(self._undated_start_ms, round(world.behaviour.start_ms[1]))
         for machine in world.nodes.values():
@@ -155,7 +163,15 @@ class OutageChecker:
             return True
         if network.slow_ms or network.cut_streams or behaviour.stuck or behaviour.unkillable:
             return True
+        if any(monitor.dead for monitor in self._monitors) or self._has_disk_fault():
+            return True
         return any(_is_impaired(machine, world.scheduler.now_us) for machine in world.nodes.values())
+
+    def _has_disk_fault(self) -> bool:
+        disks, now_us = getattr(self._world.log, "disks", {}).values(), self._world.scheduler.now_us
+        return any(
+            disk.cut_off or disk.failing or max(disk.stalled_until_us.values(), default=0) > now_us for disk in disks
+        )
 
     def check(self) -> None:
         """Judge every group that has ever existed."""
@@ -223,6 +239,7 @@ class OutageChecker:
         return (
             WIDTH_MS
             + self._undated_start_ms
+            + self._slow_stop_ms
             + (faults * RESOLUTION_MS + self._slowest.down_after_ms() + SIGN_OF_LIFE_MS if faults else 0)
         )
 
