@@ -39,6 +39,21 @@ LONG_PROFILE = "wan"
 """The only timing profile with a long lease that every release knows."""
 
 _BUILD = "import setuptools; setuptools.setup()"
+_MISSING_CALLS = """
+import ctypes, os, signal
+
+def _syscall(*arguments):
+    result = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, arguments))
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+os.MFD_CLOEXEC = 1
+os.memfd_create = lambda name, flags: ctypes.CDLL(None).memfd_create(name.encode(), flags)
+os.pidfd_open = lambda pid: _syscall(434, pid, 0)
+signal.pidfd_send_signal = lambda pidfd, number: _syscall(424, pidfd, number, 0, 0)
+"""
+"""What release 0.1.0 needs, and conda-forge's Python lacks."""
 
 
 def released(commit: str) -> Path:
@@ -61,6 +76,9 @@ def released(commit: str) -> Path:
             half.mkdir()
             archive = subprocess.run(["git", "archive", commit], cwd=REPOSITORY, capture_output=True, check=True)
             subprocess.run(["tar", "-x"], cwd=half, input=archive.stdout, check=True)
+            if commit == RELEASES[0].commit:
+                with (half / "clussvc/__init__.py").open("a") as package:
+                    package.write(_MISSING_CALLS)
             built = [sys.executable, "-c", _BUILD, "-q", "build_ext", "--inplace"]
             subprocess.run(built, cwd=half, check=True, capture_output=True)
             subprocess.run([sys.executable, "-m", "compileall", "-q", "clussvc", "cluster_cli"], cwd=half, check=True)

@@ -68,6 +68,8 @@ OUTAGE_REGRESSIONS = (
     4_936_930,
     # A group arrived after its new owner's silence, and before that was reported.
     7_578_305,
+    # The core was delayed further after a pause, and a heartbeat of that time seemed to refute the pause.
+    67_622_016,
 )
 STATUS_REGRESSIONS = (
     # The owner's silence began, or was first counted, well after it had lost power.

@@ -40,7 +40,7 @@ class PauseWatch:
         return ran_ms if now_ms - woke_ms < MARGIN_MS else now_ms
 
     def heartbeat_received(self, received_ms: int) -> None:
-        """Record that the process ran at this time, so that a pause can only have begun later."""
+        """Record that the process ran at this time, so that a pause has begun later or has ended earlier."""
         if not self._pauses:
             return
         began, ended_ms = self._pauses[-1]
@@ -48,6 +48,8 @@ class PauseWatch:
             self._pauses.pop()
             if received_ms <= began.latest_ms:
                 self._pauses.append((Moment.between(received_ms, began.latest_ms), ended_ms))
+            elif received_ms - began.latest_ms >= PAUSE_MS_MIN:  # The core was delayed further after the pause.
+                self._pauses.append((began, received_ms))
 
     def take(self, now_ms: int) -> list[tuple[Moment, int]]:
         """Return the pauses that no heartbeat has refuted, once."""
