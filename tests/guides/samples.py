@@ -7,6 +7,8 @@ import re
 
 _TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?")
 _DURATION = re.compile(r"\b\d+(\.\d+)? ?(ms|s|min|m)\b")
+_RANGE = re.compile(r"\b(between ([\d.]+|DURATION) and|about|up to) DURATION")
+"""The bounds of a downtime are shown only if they differ notably."""
 _FAILOVER_DELAY = re.compile(r"failover delay DURATION,\s+")
 """A prediction has this part only if the program has started slowly."""
 _PROCESS = re.compile(r"\bprocess \d+")
@@ -19,6 +21,8 @@ _SLOW_HOST = (
     r"^\w+ was declared down at .* after its last sign of life\.$",
     # A node has logged a stall or the like during an outage. The cluster's own steps in the timeline are compared.
     r"^ *[+-][\d.]+ s  NODE\d: .*",
+    # The previous step of the page has ended just before an outage.
+    r"^ *-[\d.]+ s  cluster: .*",
 )
 """Remarks that depend on the load of the host or the length of the lease, and are not compared."""
 
@@ -38,6 +42,7 @@ def _lines(text: str) -> list[str]:
         text = re.sub(remark, "", text, flags=re.MULTILINE)
     text = _TIME.sub("TIME", text)
     text = _DURATION.sub("DURATION", text)
+    text = _RANGE.sub("DURATION", text)
     text = _FAILOVER_DELAY.sub("", text)
     text = _PROCESS.sub("process ID", text)
     return [" ".join(line.split()) for line in text.splitlines() if line.strip()]

@@ -50,7 +50,7 @@ def _syscall(*arguments):
 
 os.MFD_CLOEXEC = 1
 os.memfd_create = lambda name, flags: ctypes.CDLL(None).memfd_create(name.encode(), flags)
-os.pidfd_open = lambda pid: _syscall(434, pid, 0)
+os.pidfd_open = lambda pid, flags=0: _syscall(434, pid, flags)
 signal.pidfd_send_signal = lambda pidfd, number: _syscall(424, pidfd, number, 0, 0)
 """
 """What release 0.1.0 needs, and conda-forge's Python lacks."""
