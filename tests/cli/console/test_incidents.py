@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from clussvc.model.facts.nodes.timing import NodeStalled
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.state.updates import EndedSuspension, ReportInterruption, ReportStall, ReportSuspensions
 from tests.cli.console.test_operations_pages import RecentAccess
@@ -39,7 +40,7 @@ def test_the_timeline_shows_short_and_numerous_incidents_on_the_lanes_of_their_n
     expect_text(page, "No pauses, outages, suspensions or failovers in this period.")
     for _ in range(300):
         access.start_ms += 150_000
-        access.execute(ReportStall(node=3, message="NODE3 stalled for 300 ms: its machine was paused or overloaded."))
+        access.execute(ReportStall(node=3, message=NodeStalled(node="NODE3", stall_ms=300, advice="")))
     suspension = EndedSuspension(group=access.config().group_named("APP").id, cause="quorum was lost", duration_ms=40)
     access.execute(ReportSuspensions(node=2, suspensions=(suspension,)))
     access.start_ms += 3_600_000
