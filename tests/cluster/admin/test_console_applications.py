@@ -125,6 +125,7 @@ def test_a_database_is_backed_up_rebuilt_and_restored(database, page):
 
     choose(page, "Backups", "Set up backups")
     page.get_by_label("Repository").fill(str(repository))
+    page.get_by_label("Unencrypted").check()
     save(page)
     expect_text(page, "Set up backups: done", "#toasts")
     for label in ("Back up now", "Test a restore"):
