@@ -80,7 +80,7 @@ def require_encryption_choice(present: Mapping[str, Any], changes: Mapping[str, 
     is_encrypted = cipher_of(wanted) != "" and has_passphrase(wanted.get("BackupSecrets"))
     if is_encrypted or cipher_of(wanted) == NO_CIPHER or location_of(present) == location_of(wanted):
         return
-    message = f"Backups have all data. Give a passphrase (--secret-file {PASSPHRASE}=FILE), or choose --unencrypted."
+    message = f"Backups have all data. Give a passphrase with --secret-file {PASSPHRASE}=FILE or choose --unencrypted."
     raise Failed(Win32.INVALID_PARAMETER, message, "encryption-not-chosen")
 
 
