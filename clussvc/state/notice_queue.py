@@ -11,6 +11,7 @@ from itertools import islice
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
@@ -77,7 +78,7 @@ class NoticeQueue:
     def add(self, notice: ResourceNotice, config: Config) -> None:
         """Queue a notice from a monitor."""
         if isinstance(notice, WarningChanged) and notice.key == KILLED_KEY:
-            reason = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX]
+            reason = _storable(notice.text, config)
             kill = ReportStops(node=self._node, killed={notice.resource: reason})
             if len(self._waiting) < QUEUE_MAX:
                 self._waiting.insert(1, kill)
@@ -89,7 +90,7 @@ class NoticeQueue:
             return
         if sum(getattr(waiting, "resource", None) == resource.id for waiting in self._waiting) >= PER_RESOURCE_MAX:
             return
-        text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
+        text = _storable(notice.text, config) if notice.text else ""
         self._waiting.append(self._update(notice, type_of(config, resource), text))
         if isinstance(notice, WarningChanged):
             self._warned.add(resource.id)
@@ -139,3 +140,8 @@ class NoticeQueue:
         if request == self.request:
             self._waiting.popleft()
             self.request = None
+
+
+def _storable(text: str, config: Config) -> str:
+    """Return a text without secrets that fits into a notice. A fact stays one."""
+    return fitted(without_secrets(text, secret_texts(config)), NOTICE_LENGTH_MAX)
