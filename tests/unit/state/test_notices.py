@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from clussvc.model.monitor_messages import ReloadFailed, WarningChanged
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, ReloadFailed, WarningChanged
 from clussvc.model.states import ResourceState
 from clussvc.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, NoticeLimiter
 from clussvc.state.notice_queue import NoticeQueue
@@ -55,6 +56,12 @@ def test_a_warning_is_one_event_and_ends_with_the_next_start():
     drain(world, queue)
     drain(world, NoticeQueue(N2), SLOW)  # NODE2 does not own the group.
     assert world.resource(APP).active_warnings == ()
+
+
+def test_a_warning_keeps_its_fact():
+    world = running()
+    drain(world, NoticeQueue(N1), replace(SLOW, key=RESTART_PENDING_KEY, text=RestartPending(properties=("Port",))))
+    assert world.resource(APP).awaits_restart_for("Port")
 
 
 def test_resource_notices_are_rate_limited():
