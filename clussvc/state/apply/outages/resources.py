@@ -77,6 +77,7 @@ class ResourceOutages:
         if loss is None or loss.planned:
             if not self._old.released:
                 self._record_interrupted_start()
+                self._record_extended_start()
             self._record_stops()
         else:
             self._record_loss(loss)
@@ -142,6 +143,12 @@ class ResourceOutages:
             editor.doubt(from_ms, self._at_ms)
         elif self._wanted:
             self._begin(replace(self._stop(self._wanted[0], from_ms, self._at_ms), certain=False))
+
+    def _record_extended_start(self) -> None:
+        """Allow for a start that succeeded just before further resources became wanted, and is reported after that."""
+        is_extended = any(not self._earlier(resource).persistent_state for resource in self._wanted)
+        if is_extended and self._at_ms - self._confirmed_ms > _REPORT_MS and self._was_starting():
+            self._editor.doubt(self._confirmed_ms, self._at_ms)
 
     def _is_start_interrupted(self) -> bool:
         has_left = self._group.released or self._group.epoch != self._old.epoch
