@@ -196,10 +196,13 @@ class HealthSupervisor:
             owner_suffices=self._quorum.settings.on_disk,
         )
 
-    def propose_withdrawal(self) -> None:
-        """Declare this withdrawn node down if it can reach the leader, so that its groups can move."""
+    def propose_withdrawal(self, resources: LocalResources) -> None:
+        """Declare this node down if it has withdrawn or its monitor does not start, so that its groups can move."""
         context, config = self._context, self._context.config
-        if context.phase is not NodePhase.ASKING or not self.own.withdrawn or config is None:
+        if context.phase is not NodePhase.ASKING or config is None:
+            return
+        start_failure = resources.monitors.start_failure(context.now_ms)
+        if not (self.own.withdrawn or start_failure):
             return
         member, leader = context.member, context.leader.node
         if member is not None and member.up and leader is not None and leader not in self.own.probe.unreachable:
@@ -207,7 +210,7 @@ class HealthSupervisor:
                 node=context.node,
                 incarnation=member.incarnation,
                 voters_version=config.voters_version,
-                because=Withdrew(problem=self._describe_fault()),
+                because=Withdrew(problem=start_failure or self._describe_fault()),
             )
             context.propose("gone", down)
 

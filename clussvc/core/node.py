@@ -386,6 +386,7 @@ class NodeCore:
         problems = self._tie.breaker.describe(context.now_ms) or problems
         monitors = self._resources.monitors.unready(context.config)
         wait = self._health.describe_catching_up() or context.admission.describe_wait(monitors, self._lease_obstacle)
+        wait = self._resources.monitors.start_failure(context.now_ms) or wait
         fault = self._network.fault if context.phase is NodePhase.ASKING else ""
         return all_of(fault, context.admission.note, wait, problems)
 
@@ -752,7 +753,8 @@ class NodeCore:
         if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_act:
             # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
             context.actions.append(FenceSelf(reason=overdue))
-        if clean and admission.cleaning_up:
+        runs_nothing = clean or bool(monitors.start_failure(context.now_ms))
+        if runs_nothing and admission.cleaning_up:
             if admission.stop_wanted:
                 self._stop.finish_without_membership()
                 return
@@ -761,9 +763,9 @@ class NodeCore:
                 # Heartbeats can state that this node runs nothing only from now on, so restart the delay before they
                 # are suppressed.
                 self._health.own.mark_withdrawn(context.now_ms)
-        elif not clean and admission.phase is NodePhase.ASKING:
+        elif not runs_nothing and admission.phase is NodePhase.ASKING:
             admission.unclean()
-        if admission.phase is NodePhase.ASKING and not admission.open_request:
+        if clean and admission.phase is NodePhase.ASKING and not admission.open_request:
             ready = context.member is not None and self._health.may_request_admission
             ready = ready and not self._stop.defers_admission
             if ready and self._quorum.until_ms() > context.now_ms:
@@ -808,7 +810,7 @@ class NodeCore:
         if self._health.diagnosis.due(context.now_ms):
             network.send_member_lists()
             self._health.diagnose()
-        self._health.propose_withdrawal()
+        self._health.propose_withdrawal(resources)
         until_ms = quorum.until_ms()
         if admission.active:
             resources.extend_leases(until_ms)

@@ -311,7 +311,7 @@ class LocalResources:
             case MonitorDied():
                 self._monitor_died(name, report)
             case ResourcesReleased():
-                self.monitors.handle_released(name)
+                self.monitors.handle_released(name, context.now_ms)
                 self._releases.released(name, report.at_ms)
             case DeadmanFired():
                 return self._deadman_fired(name)

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from clussvc.plugin.monitor_link.connection import LOG_NAME
 from cluster_cli.lab.cluster import GROUP, WEB_SERVER, WORKER
 from cluster_cli.lab.lab import VIP, Node, eventually
 from tests.cluster.timing import LONG_LEASE, restore_timing
@@ -63,6 +64,25 @@ def test_a_monitor_that_hangs_is_replaced(cluster: Cluster) -> None:
 
     eventually(lambda: first.monitors() not in ([], [monitor]), "there is another monitor")
     cluster.owner(on=cluster.lab[2])
+    cluster.wait_all_up()
+
+
+def test_a_group_leaves_a_monitor_that_cannot_start(cluster: Cluster) -> None:
+    """No monitor starts while its log cannot be opened. The node rejoins after the repair."""
+    first, second, _ = cluster.lab.nodes
+    (monitor,) = first.monitors()
+    arguments = Path(f"/proc/{monitor}/cmdline").read_text().split("\0")
+    log = Path(arguments[arguments.index("--run-folder") + 1], LOG_NAME)
+    assert log.samefile(f"/proc/{monitor}/root{log}")
+    log.unlink()
+    log.mkdir()
+    try:
+        first.kill_monitor()
+        eventually(lambda: any(VIP in node.addresses() for node in cluster.lab.nodes[1:]), "another node takes over")
+        assert (False, None) == (VIP in first.addresses(), cluster.process(first, WORKER))
+        assert cluster.owner(on=second) is not first
+    finally:
+        log.rmdir()
     cluster.wait_all_up()
 
 

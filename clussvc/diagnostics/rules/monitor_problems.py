@@ -8,9 +8,11 @@ from collections.abc import Iterator, Sequence
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import MonitorDoesNotStart
 from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import VICTIMS_LEVEL
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Problem
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.suggestions import advice, command
@@ -27,8 +29,13 @@ def monitor_crashes(snapshot: Snapshot) -> Iterator[Problem]:
             if is_current and resource.persistent_state and is_victim(resource, failure.detail):
                 by_node[failure.node].append(failure)
     for node in config.nodes.values():
-        if node.id in by_node:
+        if node.id in by_node and not lacks_monitor(node):
             yield _problem(config, node.name, by_node[node.id])
+
+
+def lacks_monitor(node: Node) -> bool:
+    """Return whether the node is down because its monitor does not start. That problem stands for the crashes too."""
+    return not node.up and MonitorDoesNotStart.occurs_in(node.down_because)
 
 
 def _problem(config: Config, node: str, failures: Sequence[NodeFailure]) -> Problem:

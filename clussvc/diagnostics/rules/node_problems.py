@@ -8,6 +8,7 @@ from functools import partial
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
+from clussvc.diagnostics.rules.monitor_problems import lacks_monitor
 from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
@@ -24,7 +25,7 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState
-from clussvc.model.suggestions import advice
+from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import is_store_url
 from clussvc.quorum.membership.links.working_set import PROBATION_MS_MAX
@@ -307,6 +308,10 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
     elif snapshot.config.quarantined(node, snapshot.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
         cause, step = "it failed too often", advice("Fix the cause, then run:", "node clear-quarantine", node=name)
+    elif lacks_monitor(node):
+        code, summary, cause = "node-down", "is down", node.down_because
+        details = command("log", "show", "--node", name)
+        step = f"It rejoins when a monitor starts. The event monitor.exited has the details: {details}"
     elif is_excluded(node, snapshot.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because

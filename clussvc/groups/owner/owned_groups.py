@@ -364,7 +364,12 @@ class OwnedGroups:
         for sequencer in self._table.sequencers.values():
             for resource_id, local in sequencer.locals.items():
                 resource = self._table.resource(resource_id)
-                if local.monitor == monitor and resource is not None:
+                if resource is None:
+                    continue
+                if crash.fails_to_start and self._routes.monitor_of(resource_id) == monitor and local.stopped:
+                    sequencer.monitor_fails_to_start(resource, crash.reason, now_ms, crashes=crash.crashes)
+                    self._schedule.mark_dirty(sequencer.group)
+                elif local.monitor == monitor:
                     sequencer.monitor_died(resource, crash.reason, now_ms, crashes=crash.crashes)
                     local.date_failure(now_ms, max(since_ms, local.started_ms or 0))
                     self._schedule.mark_dirty(sequencer.group)

@@ -228,6 +228,14 @@ class Sequencer:
                 local.fail_as_victim(reason, resource, now_ms, crashes=crashes, alone=alone)
         local.begin_terminate(local.epoch)
 
+    def monitor_fails_to_start(self, resource: Resource, reason: str, now_ms: int, *, crashes: int) -> None:
+        """Give up on a resource that waits for such a monitor, so that its group can start on another node."""
+        local = self.locals[resource.id]
+        is_waiting = local.state is ResourceState.OFFLINE and resource.persistent_state and not local.idle
+        # Without restarts, it would stay failed for good although it has never run.
+        if is_waiting and resource.restart_action != DO_NOT_RESTART:
+            local.fail_as_victim(reason, resource, now_ms, crashes=crashes, alone=self._fails_alone(resource))
+
     def step(
         self,
         group: Group,

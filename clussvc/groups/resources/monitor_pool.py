@@ -188,6 +188,7 @@ class MonitorPool:
         monitor.started = False
         monitor.owes = monitor.ask_again_ms = None
         monitor.opened.clear()
+        monitor.may_run |= bool(monitor.undoing)
         monitor.undoing.clear()
         monitor.died_because = reason
         monitor.deaths += 1

@@ -27,9 +27,10 @@ from clussvc.groups.resources.monitor_pool import (
     SavedMonitors,
     is_autonomous,
 )
+from clussvc.groups.resources.restart_policy import CRASHES_TOLERATED
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
-from clussvc.model.facts.nodes.releasing import MonitorLeaseExpired
+from clussvc.model.facts.nodes.releasing import MonitorDoesNotStart, MonitorLeaseExpired
 from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
@@ -119,6 +120,8 @@ class MonitorCrash:
     reason: str
     crashes: int
     """The number of its recent crashes, including this one."""
+    fails_to_start: bool
+    """It keeps dying before it is ready, and has left nothing to clean up."""
 
 
 class MonitorSession:
@@ -135,8 +138,8 @@ class MonitorSession:
         """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
         self._autonomous: frozenset[str] = frozenset()
-        self.harmless: set[str] = set()
-        """Monitors that died, whose resources the service has released, and whose successors have yet to reply."""
+        self.harmless: dict[str, int] = {}
+        """Dead monitors whose successors have yet to reply, and when the service released their resources."""
         self._first_successors: set[str] = set()
         """Monitors that were ready when they last died. The others fail to start or to clean up."""
         self.start_needed = False
@@ -158,6 +161,16 @@ class MonitorSession:
     def may_act(self) -> bool:
         """Like ``may_run``, without the leftovers that the service has made harmless. They need no self-fencing."""
         return any((each.may_run or each.undoing) and each.name not in self.harmless for each in self._pool.leased())
+
+    def start_failure(self, now_ms: int) -> str:
+        """Return why the node is not clean, if nothing can act and it only lacks overdue successors; otherwise ""."""
+        if not self.harmless:
+            return ""
+        unclean = [monitor for monitor in self._pool.leased() if not monitor.ready or monitor.undoing]
+        for monitor in unclean:
+            if now_ms < self.harmless.get(monitor.name, now_ms) + SUCCESSOR_WAIT_MS:
+                return ""
+        return MonitorDoesNotStart(failure=unclean[0].died_because) if unclean else ""
 
     def save(self) -> SavedMonitors:
         """Return the state to hand over in an in-place restart."""
@@ -244,15 +257,15 @@ class MonitorSession:
         """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
         current = self._pool.handle_terminated(name, report, now_ms)
         if current:
-            self.harmless.discard(name)
+            self.harmless.pop(name, None)
             self._first_successors.discard(name)
         return current
 
-    def handle_released(self, name: str) -> None:
+    def handle_released(self, name: str, now_ms: int) -> None:
         """Handle ResourcesReleased. A monitor that is alive must still answer by itself."""
         monitor = self._pool.get(name)
         if monitor is not None and not monitor.started:
-            self.harmless.add(name)
+            self.harmless.setdefault(name, now_ms)
 
     def end_restart_pauses(self, now_ms: int) -> None:
         """Start at once the successors on which a release depends."""
@@ -281,7 +294,8 @@ class MonitorSession:
         monitor = self._pool.get(name)
         if monitor is None:
             return None
-        if monitor.ready:
+        was_ready = monitor.ready
+        if was_ready:
             self._first_successors.add(name)
         else:
             self._first_successors.discard(name)
@@ -290,7 +304,9 @@ class MonitorSession:
         at_work = f" while {culprit.name!r} was running an entry point" if culprit else ""
         reason = MonitorFailed(monitor=describe_monitor(name, config), error=report.why + at_work)
         self._pool.handle_died(name, reason, now_ms)
-        return MonitorCrash(reason=reason, crashes=self._pool.count_crash(name, now_ms))
+        crashes = self._pool.count_crash(name, now_ms)
+        fails_to_start = crashes > CRASHES_TOLERATED and not was_ready and not monitor.may_run
+        return MonitorCrash(reason=reason, crashes=crashes, fails_to_start=fails_to_start)
 
     def expired_monitor(self, now_ms: int) -> str | None:
         """Return the name of a monitor whose lease was not extended in time, or None.

@@ -327,7 +327,7 @@ class LocalResource:
         gives_up = decision.verdict is not RestartVerdict.RESTART
         if gives_up:
             self._count_failure(now_ms)
-        self._become_failed(detail, terminated=False)
+        self._become_failed(detail, terminated=self.stopped)
         if gives_up:
             self._give_up(decision, resource, now_ms, request=MonitorKeepsDying())
         self.untold.append(LocalFailure(detail=detail, because=decision.because, at_ms=now_ms))

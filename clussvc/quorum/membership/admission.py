@@ -42,7 +42,7 @@ LEFTOVERS_TIMEOUT_MS = RESTART_GRACE_MS
 class Trigger(Enum):
     """An occurrence that ends a phase."""
 
-    CLEAN = "every monitor is running and has confirmed that nothing from an earlier incarnation is left"
+    CLEAN = "nothing from an earlier incarnation is left, as each monitor confirms, or the service for a dead one"
     UNCLEAN = "a monitor died, or the log revealed another monitor that may have leftovers"
     ADMITTED = "the log grants the open admission request"
     OVER = "the lease was lost, the node was declared down, or it must release for another reason"

@@ -5,6 +5,8 @@ import pytest
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.groups.resources.monitor_pool import SUCCESSOR_WAIT_MS
 from clussvc.groups.resources.restart_policy import CRASHES_TOLERATED
+from clussvc.model.facts.nodes.releasing import MonitorDoesNotStart
+from clussvc.model.facts.resources.causes import MonitorFailed
 from clussvc.model.ids import GroupId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.settings import LAN
@@ -146,7 +148,7 @@ def test_the_wait_for_a_successor_is_bounded(world):
     world.monitor_start_ms = 10**9
     crash(world)
 
-    world.run_until(lambda: world.node("n1").core.phase is NodePhase.RELEASING, limit_ms=SUCCESSOR_WAIT_MS)
+    world.run_until(lambda: world.node("n1").core.phase is not NodePhase.MEMBER, limit_ms=SUCCESSOR_WAIT_MS)
 
 
 def test_leftovers_that_can_act_get_no_time_beyond_the_lease(world):
@@ -154,3 +156,75 @@ def test_leftovers_that_can_act_get_no_time_beyond_the_lease(world):
     world.kill_monitor("n1", leaving=True)
 
     world.run_until(lambda: bool(world.fenced), limit_ms=LAN.lease_ms + LAN.release_budget_ms + 100)
+
+
+def crash_at_each_start(world, monkeypatch, monitor=""):
+    start_monitor = world._start_monitor
+
+    def start_and_crash(machine, name):
+        start_monitor(machine, name)
+        if (machine.name, name) == ("n1", monitor):
+            world.scheduler.later(world.monitor_start_ms / 2, lambda: world.kill_monitor("n1", name, leaving=False))
+
+    monkeypatch.setattr(world, "_start_monitor", start_and_crash)
+
+
+@at_each_level
+def test_groups_leave_a_monitor_that_cannot_start(world, monkeypatch):
+    crash_at_each_start(world, monkeypatch)
+    crash(world)
+    world.run_for(SUCCESSOR_WAIT_MS)
+
+    assert owners(world) <= {"n2", "n3"}
+    assert not world.fenced
+    assert [problem.object for problem in problems(world)] == ["n1"]
+    assert MonitorDoesNotStart.occurs_in(world.config.node_named("n1").down_because)
+
+
+@pytest.mark.parametrize("nodes", [1, 2, 3])
+@pytest.mark.parametrize("log", ["ordered", "raft", "disk-reservations"])
+def test_the_node_rejoins_when_its_monitor_starts_again(monkeypatch, nodes, log):
+    with World(nodes=nodes, seed=5, timing=LAN, log=log) as world:
+        world.form()
+        world.make_group("WEB", {"app": []}, on="n1")
+        world.run_until(lambda: world.online_on(WEB) == "n1")
+        crash_at_each_start(world, monkeypatch)
+        crash(world)
+        world.run_for(2 * SUCCESSOR_WAIT_MS)
+        assert not world.config.node_named("n1").up
+        assert (world.online_on(WEB) is not None) == (nodes > 1)
+
+        monkeypatch.undo()
+        world.run_until(lambda: "n1" in world.members() and world.online_on(WEB) is not None)
+
+
+def test_groups_leave_a_successor_that_hangs_at_its_start(world):
+    world.monitor_start_ms = 10**9
+    crash(world)
+    world.run_for(SUCCESSOR_WAIT_MS)
+
+    assert owners(world) <= {"n2", "n3"}
+
+
+def test_a_group_leaves_a_separate_monitor_that_has_never_started(world, monkeypatch):
+    own = world.resource("WEB app")
+    crash_at_each_start(world, monkeypatch, own)
+    assert world.do(updates.OfflineResource(resource=own)) is None
+    configure(world, "WEB app", SeparateMonitor=1)
+    world.run_for(3_000)
+    assert world.do(updates.OnlineResource(resource=own)) is None
+    world.run_for(5_000)
+
+    assert world.online_on(WEB) in ("n2", "n3")
+    assert world.online_on(DB) == "n1"
+    assert [MonitorFailed.occurs_in(problem.cause) for problem in problems(world)] == [True]
+
+
+def test_a_node_whose_leftovers_can_act_never_reports_a_release(world, monkeypatch):
+    monkeypatch.setattr(world, "_fence", lambda machine, why: None)
+    world.monitor_start_ms = 10**9
+    world.kill_monitor("n1", leaving=True)
+    world.run_for(3 * SUCCESSOR_WAIT_MS)
+
+    assert world.node("n1").core.phase is NodePhase.RELEASING
+    assert world.config.node_named("n1").up

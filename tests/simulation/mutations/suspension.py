@@ -27,7 +27,7 @@ def _tenure_ignored(config, held, node):
 
 def _released_by_dying(session, name, *details):
     crash = _handle_died(session, name, *details)
-    session.handle_released(name)
+    session.handle_released(name, details[-1])
     return crash
 
 

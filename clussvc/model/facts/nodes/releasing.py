@@ -151,3 +151,13 @@ class MonitorLeaseExpired(Fact, code="monitor-lease-expired"):
         if self.has_exited:
             return f"{self.monitor} exited, and the next one did not start before its lease expired"
         return f"the service did not extend the lease of {self.monitor} in time"
+
+
+class MonitorDoesNotStart(Fact, code="monitor-does-not-start"):
+    """A resource monitor has exited and no successor has started, so the node cannot run resources."""
+
+    failure: Text
+    """The latest exit."""
+
+    def wording(self) -> str:
+        return f"{self.failure}, and no replacement starts"

@@ -48,3 +48,12 @@ def test_recent_crashes_are_counted_for_each_monitor() -> None:
 
     assert [pool.count_crash("", at_ms) for at_ms in (0, half_ms, 2 * half_ms, 5 * half_ms)] == [1, 2, 2, 1]
     assert pool.count_crash("other", 5 * half_ms) == 1
+
+
+def test_leftovers_outlive_a_successor_that_dies_during_its_cleanup():
+    pool = MonitorPool()
+    monitor = pool.handle_started("", 0)
+    pool.handle_terminated("", EverythingTerminated(ticket=monitor.owes, undoing=("disk",)), 0)
+    pool.handle_died("", "it was killed", 0)
+
+    assert pool.may_run
