@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from clussvc.system.process.cpu_quota import QuotaSlowdown
 from clussvc.system.process.load import PROCESSORS, SAMPLE_MS_MIN, runnable_tasks
 
 PACE_MIN: Final = 0.02
@@ -18,7 +19,7 @@ BACKGROUND_MS: Final = 60_000
 
 
 class Pace:
-    """Measures the pace: 1 while the calls only wait, and less while they compete for processors or for the GIL.
+    """Measures the pace: 1 while the calls only wait, and less while they compete for processors, a quota or the GIL.
 
     The load that the machine had anyway does not count, since admitting fewer calls would not reduce it.
     """
@@ -28,11 +29,13 @@ class Pace:
         runnable: Callable[[], int] = runnable_tasks,
         used_s: Callable[[], float] = time.process_time,
         processors: int = PROCESSORS,
+        quota_slowdown: Callable[[int], float] | None = None,
     ) -> None:
         """``used_s`` returns the processor time of this process."""
         self._runnable = runnable
         self._used_s = used_s
         self._processors = processors
+        self._quota_slowdown = quota_slowdown or QuotaSlowdown()
         self._sampled_ms = -BACKGROUND_MS
         self._sampled_used_s = 0.0
         self._background = 0.0
@@ -43,7 +46,7 @@ class Pace:
         elapsed_ms = now_ms - self._sampled_ms
         if elapsed_ms >= SAMPLE_MS_MIN:
             self._sampled_ms = now_ms
-            self._pace = max(self._measure(elapsed_ms), PACE_MIN)
+            self._pace = max(self._measure(elapsed_ms) / self._quota_slowdown(now_ms), PACE_MIN)
         return self._pace
 
     def _measure(self, elapsed_ms: int) -> float:

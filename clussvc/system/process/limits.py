@@ -54,7 +54,7 @@ class Limits:
         self._earlier_kills += self.memory_kills()
 
     def _make_group(self, controller: str) -> Path:
-        if (parent := _own_v1_group(controller)) is not None:
+        if (parent := own_v1_group(controller)) is not None:
             ControlGroup(parent / self._name).make()
             return parent / self._name
         if self._unified is None or self._top is None or controller not in _words(self._top / "cgroup.controllers"):
@@ -91,7 +91,7 @@ _NO_CONTROLLER: Final = "the cluster service has no such cgroup controller; run 
 
 def limit_problem(controller: str) -> str:
     """Return why this node cannot enforce a limit, or "". It changes nothing."""
-    if (group := _own_v1_group(controller)) is not None:
+    if (group := own_v1_group(controller)) is not None:
         return "" if os.access(group, os.W_OK) else _not_enforced(controller, f"{group} cannot be written")
     try:
         available = _words(own_group().path / "cgroup.controllers")
@@ -103,7 +103,7 @@ def limit_problem(controller: str) -> str:
 def remove_v1_groups(prefix_file: Path) -> None:
     """Remove the empty v1 cgroups that a crashed monitor has left, whose names begin with the text in this file."""
     for prefix in _words(prefix_file):
-        for parent in filter(None, map(_own_v1_group, (MEMORY, CPU))):
+        for parent in filter(None, map(own_v1_group, (MEMORY, CPU))):
             for group in parent.glob(f"clussvc-{prefix}-*"):
                 ControlGroup(group).remove()
 
@@ -176,7 +176,7 @@ def _words(path: Path) -> list[str]:
     return read_or_empty(path).split()
 
 
-def _own_v1_group(controller: str) -> Path | None:
+def own_v1_group(controller: str) -> Path | None:
     """Return this process's cgroup in the v1 hierarchy of a controller; None if that is not mounted."""
     with contextlib.suppress(OSError):
         return next((path for path in _v1_paths(controller) if path.is_dir()), None)

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import threading
 from collections.abc import Callable, Iterator
 from typing import Final
 
 from clussvc.system.clock import POLL_MS_MAX
+from clussvc.system.process.cpu_quota import QuotaSlowdown
 from clussvc.system.syscalls import monotonic_ms
 
 TASKS_PER_PROCESSOR: Final = 2
@@ -42,9 +44,15 @@ def runnable_tasks() -> int:
 class Starvation:
     """Adds up the time that work has lost to overload. Thread-safe, and it never blocks."""
 
-    def __init__(self, runnable: Callable[[], int] = runnable_tasks, processors: int = PROCESSORS) -> None:
+    def __init__(
+        self,
+        runnable: Callable[[], int] = runnable_tasks,
+        processors: int = PROCESSORS,
+        quota_slowdown: Callable[[int], float] | None = None,
+    ) -> None:
         self._runnable = runnable
         self._tolerated = TASKS_PER_PROCESSOR * processors
+        self._quota_slowdown = quota_slowdown or QuotaSlowdown()
         self._sampling = threading.Lock()
         self._sampled_ms = 0
         self._lost_ms = 0.0
@@ -61,7 +69,8 @@ class Starvation:
         return int(self._lost_ms)
 
     def _sample(self, now_ms: int) -> None:
-        self.stretch = min(max(self._runnable() / self._tolerated, 1.0), STRETCH_MAX)
+        crowding = max(self._runnable() / self._tolerated, 1.0)
+        self.stretch = min(crowding * self._quota_slowdown(now_ms), STRETCH_MAX)
         if self._sampled_ms:
             self._lost_ms += max(now_ms - self._sampled_ms, 0) * (1 - 1 / self.stretch)
         self._sampled_ms = max(now_ms, self._sampled_ms)
@@ -108,6 +117,18 @@ def work_ms() -> int:
 def wait_step_ms(left_ms: int) -> int:
     """Return how long to wait before ``work_ms`` is read again."""
     return min(max(left_ms, 0), SAMPLE_MS_MAX if _here.is_patient else POLL_MS_MAX)
+
+
+def poll_until(descriptor: int, events: int, deadline_ms: int) -> bool:
+    """Wait for events of poll(2), and return False if ``work_ms`` reaches the deadline first."""
+    poller = select.poll()
+    poller.register(descriptor, events)
+    while True:
+        left_ms = deadline_ms - work_ms()
+        if poller.poll(wait_step_ms(left_ms)):
+            return True
+        if left_ms <= 0:
+            return False
 
 
 def stretched_ms(limit_ms: int) -> int:

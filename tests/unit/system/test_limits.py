@@ -15,7 +15,7 @@ def unit(tmp_path, monkeypatch):
         (group.path.parent / "cgroup.procs").write_text("")
         (group.path / "cgroup.procs").write_text(str(pid))
 
-    monkeypatch.setattr(limits, "_own_v1_group", lambda _: None)
+    monkeypatch.setattr(limits, "own_v1_group", lambda _: None)
     monkeypatch.setattr(ControlGroup, "add", move)
 
     def make(name, controllers="cpu memory"):
