@@ -8,6 +8,7 @@ from clussvc.plugin.sdk.server import ServerType
 from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from clussvc.resources.types.postgresql import shared_disk
 from clussvc.service.monitor_main import main
+from clussvc.system.process import load
 
 SERVER_TYPES = {name for name in BUILT_IN if issubclass(built_in_type(name), ServerType)} - {"Container"}
 TYPES = sorted({*SERVER_TYPES, "Generic Application", "NFS Share", "PostgreSQL"})
@@ -35,4 +36,6 @@ if __name__ == "__main__":
         kind.start, kind.online = start, ServerType.online if name in SERVER_TYPES else online
         kind.address = "127.0.0.1"
     shared_disk.only_archiver_remains = lambda _: False
+    # The stand-in servers sleep, so the machine's load would lengthen their timeouts, but not their stops.
+    load._starvation = load.Starvation(runnable=lambda: 0, quota_slowdown=lambda _: 1)
     sys.exit(main())
