@@ -211,7 +211,7 @@ class EntryPoints:
                 if slot.is_primary:
                     instance.demote()
                 self._prepare(slot, instance)
-                slot.handle.stop_began_ms = monotonic_ms()
+                slot.handle.begin_stop()
                 retry_until_known(instance.offline, QUERY_TIMEOUT_MS)
                 if slot.handle.reason.is_planned and not is_built_in(type(instance)):
                     slot.handle.stop_processes(slot.handle.stop_left_ms())

@@ -56,7 +56,7 @@ def _manner(slot: ResourceSlot) -> str:
 
 def _stop_unfinished(slot: ResourceSlot, instance: TypeInstance) -> None:
     handle = slot.handle
-    handle.stop_began_ms = monotonic_ms()
+    handle.begin_stop()
     if instance.stop_during_start == "offline":
         try:
             retry_until_known(instance.offline, QUERY_TIMEOUT_MS)

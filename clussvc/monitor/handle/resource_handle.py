@@ -60,7 +60,7 @@ from clussvc.plugin.sdk.provider import ProviderHandle, provider_in, providers_i
 from clussvc.plugin.types.base import Copies, LocalCopy, Process
 from clussvc.plugin.types.certificates import ServerCertificate
 from clussvc.system import cancellation, masking
-from clussvc.system.process.load import is_patient
+from clussvc.system.process.load import is_patient, starved_ms
 from clussvc.system.syscalls import monotonic_ms
 
 BUSY_PER_TIMEOUT: Final = 4
@@ -104,6 +104,7 @@ class ResourceHandle:
         self.is_waiting = False
         """Whether the start of this run has reported that it only waits."""
         self.stop_began_ms: int | None = None
+        self._starved_before_stop_ms = 0
         """When ``offline`` was called in this run, on the monotonic clock."""
         self.replica_name = ""
         """The replica that this run has looked up in order to promote it."""
@@ -598,6 +599,17 @@ class ResourceHandle:
     def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
         return self._resource_log.last_output(limit_bytes, self._printed_before_run)
 
+    def begin_stop(self) -> None:
+        """Start the clock of ``stop_left_ms``."""
+        self.stop_began_ms = monotonic_ms()
+        self._starved_before_stop_ms = starved_ms()
+
+    def _stop_elapsed_ms(self) -> int:
+        if self.stop_began_ms is None:
+            return 0
+        lost_ms = starved_ms() - self._starved_before_stop_ms if is_patient() else 0
+        return max(monotonic_ms() - self.stop_began_ms - lost_ms, 0)
+
     def stop_left_ms(self, after_failure_ms: int | None = None, *, timeout_ms: int | None = None) -> int:
         limit_ms, call = self.pending_timeout_ms if timeout_ms is None else timeout_ms, self._pool.current()
         arguments.check_duration("timeout_ms", limit_ms)
@@ -609,8 +621,7 @@ class ResourceHandle:
             limit_ms = min(
                 self.pending_timeout_ms * 3 // 4, limit_ms, limit_ms if after_failure_ms is None else after_failure_ms
             )
-        elapsed_ms = 0 if self.stop_began_ms is None else monotonic_ms() - self.stop_began_ms
-        return max(limit_ms - elapsed_ms, min(limit_ms, STOP_STEP_MS_MIN))
+        return max(limit_ms - self._stop_elapsed_ms(), min(limit_ms, STOP_STEP_MS_MIN))
 
     def report_kill(self, why: str) -> None:
         text, call = notice_text(why) or "it did not stop", self._pool.current()

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import socket
+from clussvc.system.net.patient_socket import connect
 
 
 def first_reply(address: str, port: int, request: bytes, timeout_s: float) -> bytes:
     """Return the beginning of the reply. Raises OSError, which is ConnectionResetError if the server hangs up."""
-    with socket.create_connection((address, port), timeout_s) as connection:
+    with connect((address, port), timeout_s) as connection:
         connection.sendall(request)
         if reply := connection.recv(4_096):
             return reply

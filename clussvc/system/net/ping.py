@@ -22,6 +22,7 @@ from typing import Final
 import structlog
 
 from clussvc.system.net.ndp import checksum
+from clussvc.system.process.load import wait_step_ms, work_ms
 
 INTERVAL_S: Final = 1.0
 """Interval between echo requests to each target."""
@@ -200,8 +201,9 @@ def any_replies(addresses: Sequence[str], timeout_s: float) -> bool | None:
         for number in pinger.filenos():
             poller.register(number, select.POLLIN)
         opened = pinger.sources()
-        while not pinger.replied_after(started_s) and (left_s := started_s + timeout_s - time.monotonic()) > 0:
-            poller.poll(1000 * min(left_s, INTERVAL_S))
+        deadline_ms = work_ms() + round(1000 * timeout_s)
+        while not pinger.replied_after(started_s) and (left_ms := deadline_ms - work_ms()) > 0:
+            poller.poll(min(wait_step_ms(left_ms), 1000 * INTERVAL_S))
             pinger.step(opened, time.monotonic())
         return pinger.replied_after(started_s)
 

@@ -16,6 +16,7 @@ from clussvc.model.monitor_messages import OpenResource, TakeOffline
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.plugin.monitor_link.connection import PINGS_PER_HANG
 from clussvc.system.process import threads
+from clussvc.system.process.limits import CPU, own_v1_group
 from clussvc.system.process.threads import sample_threads
 from tests.adapters.resources.conftest import Driver, spec
 from tests.adapters.resources.types.script.test_generic_script import script
@@ -111,3 +112,42 @@ def test_a_program_that_stops_slowly_is_not_killed(overloaded: Driver, tmp_path:
     overloaded.wait_state(app, ResourceState.OFFLINE)
 
     assert stopped.exists()
+
+
+def test_the_last_step_of_a_slow_stop_has_time_left(overloaded: Driver, tmp_path: Path) -> None:
+    left = tmp_path / "left"
+    path = script(
+        tmp_path,
+        "import pathlib, time\ndef online(resource):\n    pass\ndef offline(resource):\n    time.sleep(2)\n"
+        f"    pathlib.Path({str(left)!r}).write_text(str(resource.stop_left_ms()))\n",
+    )
+    slow = spec("slow", "Generic Script", ScriptFilepath=path, pending_timeout_ms=10_000)
+    overloaded.online(slow)
+    overloaded.send(TakeOffline(resource=slow.resource, epoch=1, reason=StateChangeReason.ADMINISTRATOR))
+    overloaded.wait_state(slow, ResourceState.OFFLINE)
+
+    assert int(left.read_text()) > 8_000
+
+
+THROTTLED = """
+import pathlib, sys
+from clussvc.system.process import load
+pathlib.Path(sys.argv[1], "cgroup.procs").write_text("0")
+load._starvation = load.Starvation(runnable=lambda: 0)
+while load.starved_ms() < 500:
+    pass
+"""
+
+
+def test_time_is_lost_to_the_quota_of_an_ancestor() -> None:
+    own = own_v1_group(CPU)
+    if own is None or not os.access(own, os.W_OK):
+        pytest.skip("needs a writable CPU controller of cgroup v1")
+    limited = own / f"clussvc-test-{os.getpid()}"
+    with contextlib.ExitStack() as stack:
+        for group in (limited, limited / "service"):
+            group.mkdir()
+            stack.callback(group.rmdir)
+        (limited / "cpu.cfs_quota_us").write_text("5000")
+
+        subprocess.run([sys.executable, "-c", THROTTLED, limited / "service"], timeout=60, check=True)

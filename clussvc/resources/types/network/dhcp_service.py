@@ -30,6 +30,7 @@ from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.files import write_atomically
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.net import rtnetlink
+from clussvc.system.net.patient_socket import PatientSocket
 
 QUERY_TIMEOUT_S: Final = 10.0
 REPLY_BYTES_MAX: Final = 65_536
@@ -146,7 +147,7 @@ class DHCPService(ServerType):
 
     def _command(self, name: str, arguments: object = None) -> bool:
         raise_if_aborted()
-        with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as answers:
+        with PatientSocket(socket.AF_UNIX) as connection, connection.makefile("rb") as answers:
             connection.settimeout(QUERY_TIMEOUT_S)
             connection.connect(str(runtime_directory(self.resource) / "kea.sock"))
             connection.sendall(json.dumps({"command": name, "arguments": arguments or {}}).encode())

@@ -10,7 +10,6 @@ import ctypes
 import importlib.util
 import json
 import re
-import socket
 import sys
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
@@ -21,6 +20,7 @@ from clussvc.plugin.sdk.paths import data_directory, require_root_only
 from clussvc.plugin.sdk.server import ServerType, Values, items
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.system.host.distribution import package_hint
+from clussvc.system.net.patient_socket import connect
 
 CLIENT_LIBRARY: Final = "libpq.so.5"
 QUERY_TIMEOUT_S: Final = 25.0
@@ -112,7 +112,7 @@ class DistributedTransactionCoordinator(ServerType):
     def health_check(self) -> bool:
         """Query the coordinator's status, and log each new database error once."""
         where = self.address, self.number("Port")
-        with socket.create_connection(where, QUERY_TIMEOUT_S) as connection, connection.makefile("rb") as answer:
+        with connect(where, QUERY_TIMEOUT_S) as connection, connection.makefile("rb") as answer:
             connection.sendall(f"GET /status HTTP/1.0\r\nAuthorization: Bearer {self.text('Token')}\r\n\r\n".encode())
             errors = json.loads(answer.read(REPLY_BYTES_MAX).partition(b"\r\n\r\n")[2])["troubles"]
         for name in sorted(errors.keys() - self._database_errors.keys()):

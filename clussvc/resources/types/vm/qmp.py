@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.system.files import short_path
+from clussvc.system.net.patient_socket import PatientSocket
 
 SOCKET: Final = "qmp.sock"
 TIMEOUT_S: Final = 20.0
@@ -17,7 +18,7 @@ LINE_BYTES_MAX: Final = 1 << 20
 
 def open_session(directory: Path, name: str) -> socket.socket:
     """Open a QMP session at the named socket, ready for commands and events. Raises OSError."""
-    session = socket.socket(socket.AF_UNIX)
+    session = PatientSocket(socket.AF_UNIX)
     try:
         session.settimeout(TIMEOUT_S)
         with short_path(directory, name) as address:

@@ -38,12 +38,13 @@ from clussvc.resources.types.vm.qmp import SOCKET, qmp_command
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.host.distribution import detect
 from clussvc.system.net import rtnetlink
+from clussvc.system.process.load import stretched_ms
 from clussvc.system.storage import file_locks
 from clussvc.system.storage.lock_protection import lock_protects
 from clussvc.system.syscalls import monotonic_ms
 
 QEMU: Final = qemu(detect())
-PROBE_CONNECT_TIMEOUT_S: Final = 3.0
+PROBE_CONNECT_TIMEOUT_MS: Final = 3_000
 PROBE_TIMEOUT_S: Final = 300
 STOP_GRACE_MS: Final = 5_000
 STOPPED: Final = {
@@ -364,7 +365,8 @@ class VirtualMachine(ServerType):
     def _probe(self) -> None:
         host, _, port = self.text("Probe").rpartition(":")
         if host:
-            socket.create_connection((host.strip("[]"), int(port)), PROBE_CONNECT_TIMEOUT_S).close()
+            limit_ms = stretched_ms(PROBE_CONNECT_TIMEOUT_MS)  # The guest's kernel needs a processor to answer.
+            socket.create_connection((host.strip("[]"), int(port)), limit_ms / 1000).close()
 
     def _handle_probe_failure(self, error: OSError, *, was_reset: bool) -> None:
         self._outage = self._outage or ProbeOutage()

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, raise_if_aborted
+from clussvc.system.net.patient_socket import PatientSocket
 
 ADMIN: Final = "clussvc"
 """The account with which the cluster manages the local server."""
@@ -126,7 +127,7 @@ class Session:
         )
         # PyMySQL would not close a socket of its own whose connection is refused.
         with contextlib.ExitStack() as on_error:
-            stream = on_error.enter_context(sockets.socket(sockets.AF_UNIX))
+            stream = on_error.enter_context(PatientSocket(sockets.AF_UNIX))
             stream.settimeout(TIMEOUT_S)
             stream.connect(socket)
             connection.connect(stream)

@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.guarded import GuardedPath
+from clussvc.system.net.patient_socket import PatientSocket
 
 DIRECTORY: Final = GuardedPath("/run/clussvc-bgp")
 SOCKET: Final = DIRECTORY / "bird.ctl"
@@ -35,7 +36,7 @@ def request(command: str, timeout_s: float = TIMEOUT_S) -> list[str]:
     """
     raise_if_aborted()
     try:
-        with socket.socket(socket.AF_UNIX) as connection:
+        with PatientSocket(socket.AF_UNIX) as connection:
             connection.settimeout(timeout_s)
             connection.connect(str(SOCKET))
             connection.sendall(f"{command}\n".encode())

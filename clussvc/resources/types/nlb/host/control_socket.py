@@ -18,6 +18,7 @@ from typing import Any, Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.system.files import short_path
+from clussvc.system.net.patient_socket import PatientSocket
 
 LINE_BYTES_MAX: Final = 1 << 20
 """Maximum length of a line. The longest message holds the properties of a resource, whose size limit is far lower."""
@@ -71,7 +72,7 @@ class HostConnection:
         """Connect. ``name`` is the socket's name, if the resource is unknown. Raises
         ClusterError(``balancer-not-here``).
         """
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
+        self._socket = PatientSocket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
         self._socket.settimeout(limit_s)
         try:
             with short_path(directory, name or socket_name(resource)) as path:

@@ -70,7 +70,7 @@ class Console(SqlSession):
         )
         self._connection = pq.PGconn.connect_start(conninfo.encode())
         try:
-            self._connect(time.monotonic() + TIMEOUT_S)
+            self._connect(TIMEOUT_S)
         except ClusterError:
             self.close()
             raise

@@ -18,7 +18,6 @@ import re
 import select
 import sys
 import threading
-import time
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
@@ -29,6 +28,7 @@ from clussvc.resources.types.postgresql.config.sessions import no_timeouts, sess
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.host.distribution import package_hint
+from clussvc.system.process.load import poll_until, work_ms
 from clussvc.system.process.run_as import owner_ids
 
 if TYPE_CHECKING:
@@ -66,8 +66,6 @@ _DATABASE_CLOSED: Final = ("3D000", "55000")
 _SERVER_ERROR: Final = re.compile(r":  ([0-9A-Z]{5}): (.*)")
 """The SQLSTATE and the message in a verbose error of libpq. Two spaces follow the severity."""
 _PQERRORS_VERBOSE: Final = 2
-_POLL_MAX_S: Final = 3_600.0
-"""Longer waits are split, because the timeout of poll(2) is a 32-bit number of milliseconds."""
 
 
 def driver_problems() -> list[str]:
@@ -141,7 +139,7 @@ class SqlSession:
         self._connection: PGconn = pq.PGconn.connect_start(conninfo.encode())
         set_verbosity(self._connection.pgconn_ptr, _PQERRORS_VERBOSE)
         try:
-            self._connect(time.monotonic() + limit_s)
+            self._connect(limit_s)
             version = str(self._connection.server_version // 10_000)
             self.query("; ".join(f"set {name} = {value}" for name, value in no_timeouts(version).items()))
         except ClusterError:
@@ -166,7 +164,7 @@ class SqlSession:
 
         with self._lock:
             try:
-                results = self._execute(query, time.monotonic() + (self._limit_s if limit_s is None else limit_s))
+                results = self._execute(query, self._limit_s if limit_s is None else limit_s)
             except (OperationalError, TimeoutError) as error:
                 self._connection.finish()
                 raise _no_answer(str(error)) from error
@@ -196,16 +194,17 @@ class SqlSession:
             except OperationalError as error:
                 raise _no_answer(str(error)) from error
 
-    def _connect(self, deadline_s: float) -> None:
+    def _connect(self, limit_s: float) -> None:
         from psycopg import pq
 
+        deadline_ms = work_ms() + round(1000 * limit_s)
         connection = self._connection
         state: int = pq.PollingStatus.FAILED if connection.status == pq.ConnStatus.BAD else pq.PollingStatus.WRITING
         while state != pq.PollingStatus.OK:
             if state == pq.PollingStatus.FAILED:
                 raise self._refusal()
             try:
-                self._wait(select.POLLIN if state == pq.PollingStatus.READING else select.POLLOUT, deadline_s)
+                self._wait(select.POLLIN if state == pq.PollingStatus.READING else select.POLLOUT, deadline_ms)
             except TimeoutError as error:
                 raise _no_answer(str(error)) from error
             state = connection.connect_poll()
@@ -222,28 +221,26 @@ class SqlSession:
             return ClusterError(SERVER_FULL if found[1] == _TOO_MANY_CONNECTIONS else "query-failed", found[2])
         return _no_answer(message.rpartition(" failed: ")[2])
 
-    def _execute(self, query: str, deadline_s: float) -> list[PGresult]:
+    def _execute(self, query: str, limit_s: float) -> list[PGresult]:
         """Send a query and collect its results. Raises psycopg.OperationalError and TimeoutError."""
+        deadline_ms = work_ms() + round(1000 * limit_s)
         connection = self._connection
         connection.send_query(query.encode())
         while connection.flush():
-            self._wait(select.POLLIN | select.POLLOUT, deadline_s)
+            self._wait(select.POLLIN | select.POLLOUT, deadline_ms)
             connection.consume_input()
         results: list[PGresult] = []
         while True:
             while connection.is_busy():
-                self._wait(select.POLLIN, deadline_s)
+                self._wait(select.POLLIN, deadline_ms)
                 connection.consume_input()
             if (result := connection.get_result()) is None:
                 return results
             results.append(result)
 
-    def _wait(self, events: int, deadline_s: float) -> None:
-        poller = select.poll()
-        poller.register(self._connection.socket, events)
-        while not poller.poll(1000 * min(max(deadline_s - time.monotonic(), 0), _POLL_MAX_S)):
-            if time.monotonic() >= deadline_s:
-                raise TimeoutError("timed out")
+    def _wait(self, events: int, deadline_ms: int) -> None:
+        if not poll_until(self._connection.socket, events, deadline_ms):
+            raise TimeoutError("timed out")
 
 
 def _required_peer(socket: GuardedPath, owner: str) -> str:

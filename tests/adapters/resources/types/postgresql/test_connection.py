@@ -15,6 +15,7 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
+from clussvc.system.process import load
 from tests.adapters.resources.types.postgresql.test_shared_disk import PROGRAMS, needs_postgresql, new_data  # noqa: F401
 
 pytestmark = needs_postgresql
@@ -87,6 +88,12 @@ def test_a_query_to_a_stopped_backend_times_out_and_closes_the_session(server, p
             session.query("select 1" + " " * padding, limit_s=0.2)
         with pytest.raises(ClusterError, match="does not answer"):
             session.query("select 1")
+
+
+def test_a_query_that_overload_slows_down_does_not_time_out(server, monkeypatch):
+    monkeypatch.setattr(load, "_starvation", load.Starvation(lambda: 10_000))
+    with SqlSession(server, PORT, "postgres") as session, load.patience():
+        assert session.query("select pg_sleep(0.6)", limit_s=0.4) == [("",)]
 
 
 def test_a_connection_to_a_stopped_server_times_out(server):
