@@ -95,7 +95,7 @@ SUBJECTS: Final[dict[str, tuple[Stage, ...]]] = {
             Part("idle-addresses", 60, bulk.idle_addresses, 3),
         ],
     ),
-    "recovery": ([Part("recovery", 150, bulk.recovery, 1)],),
+    "recovery": ([Part("recovery", 360, bulk.recovery, 1)],),
 }
 """Parts whose tables use no others, so that they can be measured again without the rest."""
 

@@ -26,6 +26,7 @@ from clussvc.monitor.calls.data_reporter import report_start
 from clussvc.monitor.calls.pool import Call, CallKind, CallPool
 from clussvc.monitor.calls.replica_reporter import new_reporter
 from clussvc.monitor.checkpoints import CheckpointManager
+from clussvc.monitor.failsafe.started_resources import StartedResources
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.poll_schedule import PollKind
 from clussvc.monitor.resource_slot import (
@@ -88,6 +89,7 @@ class EntryPoints:
         self,
         catalogue: TypeRegistry,
         undo_log: UndoLog,
+        started: StartedResources,
         pool: CallPool,
         checkpoints: CheckpointManager,
         *,
@@ -97,6 +99,7 @@ class EntryPoints:
         self._catalogue = catalogue
         self._checkpoints = checkpoints
         self._undo_log = undo_log
+        self._started = started
         self._pool = pool
 
     def open(self, slot: ResourceSlot) -> TypeInstance:
@@ -134,6 +137,7 @@ class EntryPoints:
         instance = self.open(slot)
         try:
             instance.check_again()
+            self._record_start(slot)
             instance.expect(migration)
         except Exception as error:  # noqa: BLE001 -- it comes as any other resource then
             slot.handle.log_warning(f"it cannot receive a live migration: {describe_error(error)}")
@@ -161,6 +165,7 @@ class EntryPoints:
             volume.await_mount()
         report_start(slot)
         cancellation.raise_if_aborted()
+        self._record_start(slot)
         instance.online()
         if not _has_started(slot, instance):
             unexplained = "online succeeded, but is_alive returned false immediately afterwards"
@@ -175,6 +180,16 @@ class EntryPoints:
         slot.suspension_obstacle = _suspension_obstacle(slot)
         slot.online_detail = _online_detail(slot, instance, can_freeze=self._can_freeze())
         slot.has_started = True
+
+    def _record_start(self, slot: ResourceSlot) -> None:
+        slot.is_inherited = False
+        if slot.handle.hosted is not None:
+            self._started.add(slot.handle)
+
+    def _record_stop(self, slot: ResourceSlot) -> None:
+        if slot.handle.hosted is not None or slot.is_inherited:
+            self._started.remove(slot.spec.resource)
+        slot.is_inherited = False
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
         """Stop a service that the cluster did not start. It may have other settings, or also run on another node."""
@@ -220,6 +235,7 @@ class EntryPoints:
         self.undo_record(slot)
         if instance is not None and self._runs(slot, instance):
             raise ClusterError(STILL_RUNNING, "the service is still running after it was stopped")
+        self._record_stop(slot)
         self._checkpoints.save_last(slot)
 
     def _prepare(self, slot: ResourceSlot, instance: TypeInstance) -> None:
@@ -266,6 +282,7 @@ class EntryPoints:
             changed = before.defer(spec.private, changed)
         handle.report_restart_pending(spec)
         if done:
+            self._started.refresh(handle)
             slot.poll_timeout_ms = _poll_timeout_ms(instance)
             slot.suspension_obstacle = _suspension_obstacle(slot)
         if done and changed:
@@ -368,6 +385,7 @@ class EntryPoints:
         if _returns_late(aborted, LATE_RETURN_MS):
             self._terminate_and_verify(slot, lambda: self.sweep(slot), deadline_ms, HINT_TIMEOUT_MS)
         slot.handle.kill_given_up()
+        self._record_stop(slot)
 
     def _open_inherited(self, slot: ResourceSlot, aborted: Call | None) -> None:
         """Open a resource that this monitor has never started. A dead one may have left its service running."""
@@ -383,24 +401,32 @@ class EntryPoints:
         self.sweep(slot)
         if slot.handle.hosted is not None and self._still_runs(slot, HINT_TIMEOUT_MS):
             raise ClusterError(STILL_RUNNING, "the service is still running, and its terminate did not return in time")
+        self._record_stop(slot)
 
     def terminate_without_kill(self, slot: ResourceSlot, aborted: Call | None) -> None:
         """Like ``terminate``, for a terminate-all, which kills the processes of all resources together."""
+        if slot.is_inherited:
+            slot.handle.suspended = True  # Its group may run elsewhere by now.
+            self._open_inherited(slot, aborted)
         deadline_ms = monotonic_ms() + TERMINATE_RETRY_WINDOW_MS
         self._terminate_and_verify(slot, lambda: self.undo_record(slot), deadline_ms)
         if _returns_late(aborted, LAST_RETURN_MS):
             self._terminate_and_verify(slot, lambda: self.undo_record(slot), deadline_ms)
+        self._record_stop(slot)
 
     def _terminate_and_verify(
         self, slot: ResourceSlot, sweep: Callable[[], None], deadline_ms: int, hint_timeout_ms: int = 0
     ) -> None:
-        """Repeat the four-step round described in the module docstring."""
+        """Repeat the four-step round described in the module docstring.
+
+        Without ``hint_timeout_ms``, a script's health checks are asked only if its ``terminate`` has failed.
+        """
         self._checkpoints.unwatch(slot.spec.resource)
         while True:
             problem, failure = self._call_terminate(slot)
             try:
                 sweep()
-                if problem is None and self._still_runs(slot, hint_timeout_ms):
+                if problem is None and self._still_runs(slot, HINT_TIMEOUT_MS if failure else hint_timeout_ms):
                     cause = f"; terminate failed: {failure}" if failure else ""
                     problem = ClusterError(
                         STILL_RUNNING, f"the service is still running after it was terminated{cause}"

@@ -160,6 +160,8 @@ class ResourceSlot:
     """A planned stop that runs beside the online call. It becomes ``call`` when that returns."""
     has_started: bool = False
     """Whether the online call of this run has succeeded. Set by that call."""
+    is_inherited: bool = False
+    """A dead monitor has started this script or plug-in resource, and its ``terminate`` has yet to be called."""
     hung: int = 0
     """Number of timed-out calls that have not returned. The resource is in hang mode while there are any."""
     termination: Termination | None = None

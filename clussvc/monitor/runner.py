@@ -84,6 +84,7 @@ from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.monitor.failsafe.deadman import Deadman, StartGate
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.monitor.failsafe.started_resources import StartedResources
 from clussvc.monitor.failsafe.terminate_requests import Survivors, TerminateRequests
 from clussvc.monitor.failsafe.terminator import Terminator
 from clussvc.monitor.failsafe.undo_log import UndoLog
@@ -155,6 +156,7 @@ class ResourceMonitor(HandleSink):
         )
         self._gate = StartGate()
         self._undo_log = UndoLog(run_directory)
+        self._started = StartedResources(run_directory)
         tags = ProcessTags()
         self._workers = WorkerSupervisor(fork_server, run_directory, tags)
         self._cgroups = MonitorCgroups(run_directory, tags, self._workers.pids)
@@ -166,6 +168,7 @@ class ResourceMonitor(HandleSink):
         self._entry = EntryPoints(
             self._types,
             self._undo_log,
+            self._started,
             self._pool,
             self._checkpoints,
             can_freeze=lambda: not self._cgroups.freezer_problem,
@@ -271,6 +274,7 @@ class ResourceMonitor(HandleSink):
         RENEWER.lease_left_ms = self._deadman.left_ms
         self._schedule.start()
         self._schedule.every(HOUSEKEEPING_MS, "housekeeping", lambda: self._loop.post(self._housekeeping))
+        self._inherit()
         self._link.start()
         self._link.report(MonitorStarted(pid=os.getpid()))
         # Clean up without waiting for a command: an earlier monitor's leftovers run without a lease, and a stalled
@@ -285,6 +289,12 @@ class ResourceMonitor(HandleSink):
             self._link.send_batch(expects_more=self._is_in_burst())
         self._schedule.stop()
         return 3 if self._left else 0
+
+    def _inherit(self) -> None:
+        """Load the resources that a dead monitor has started. Unless the service opens them, they are closed later."""
+        for spec in self._started.all():
+            slot = ResourceSlot(spec=spec, handle=self._make_handle(spec), is_inherited=True, want_close=True)
+            self._states.slots[spec.resource] = slot
 
     def _outlives_its_children(self) -> bool:
         is_in_pool = self._pool.current() is not None
@@ -505,6 +515,8 @@ class ResourceMonitor(HandleSink):
         self._loop.post(lambda: self._states.failed(resource, run, reason))
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
+        if (slot := self._states.slots.get(resource)) is not None and slot.handle.hosted is not None:
+            self._started.refresh(slot.handle)
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
     def request_sync_set(

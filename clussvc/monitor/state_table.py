@@ -266,7 +266,7 @@ class StateTable:
         """End the workers of the resources that have stopped, with the threads and the memory that they have left."""
         for slot in self.slots.values():
             hosted = slot.handle.hosted
-            is_idle = slot.call is None and slot.termination is None and slot.expected is None
+            is_idle = slot.call is None and slot.termination is None and slot.expected is None and not slot.is_inherited
             if hosted is not None and hosted.pid and is_idle and slot.state is ResourceState.OFFLINE:
                 self.calls.begin(slot, CallKind.CLOSE, partial(self._entry.rest, slot), short_timeout_ms(slot))
 

@@ -118,10 +118,11 @@ class Terminator:
     def terminate_all(self, *, piecemeal: bool = False, keep: Keep | None = None) -> Outcome:
         """Terminate everything that is not suspended under ``keep``.
 
-        With ``piecemeal``, crash cleanup continues in the background while other resources start.
+        With ``piecemeal``, crash cleanup continues in the background while other resources start, and the service
+        terminates the inherited resources one by one.
         """
         with self._lock, self._gate.closed():
-            slots = self._slots()
+            slots = [slot for slot in self._slots() if not (piecemeal and slot.is_inherited)]
             units = self._suspender.select(slots, keep.resources) if keep is not None else []
             calls = [call for slot in slots if (call := slot.call) is not None and call.kind in ABORTABLE]
             hosted = {slot.spec.resource for slot in slots if slot.handle.hosted is not None}
@@ -218,19 +219,32 @@ class Terminator:
     def _call_terminate(self, slots: list[ResourceSlot], left: set[ResourceId]) -> None:
         recorded = {record.resource for record in self._undo_log.all()}
         active = [slot for slot in slots if _is_busy(slot) or slot.spec.resource in recorded]
+        late = self._call_for_each(active, self._terminate_one, left)
+        self._call_for_each([slot for slot in late if slot.handle.hosted is not None], self._entry.force, left)
+
+    def _terminate_one(self, slot: ResourceSlot) -> None:
+        slot.handle.reason = StateChangeReason.RUNDOWN
+        self._entry.terminate_without_kill(slot, slot.resume_call or slot.suspend_call or slot.call)
+
+    def _call_for_each(
+        self, slots: list[ResourceSlot], step: Callable[[ResourceSlot], None], left: set[ResourceId]
+    ) -> list[ResourceSlot]:
+        """Run a step for all resources in parallel, and return those for which it has timed out."""
         countdown = Countdown(TERMINATE_TIMEOUT_MS)
-        for call in [self._pool.submit(self._terminate_call(slot, left)) for slot in active]:
+        calls = [self._pool.submit(self._call_of(step, slot, left)) for slot in slots]
+        late = []
+        for slot, call in zip(slots, calls, strict=True):
             while not call.finished.is_set() and not countdown.is_over():
                 call.finished.wait(countdown.next_wait_s())
+            if not call.finished.is_set():
+                late.append(slot)
             call.give_up()
+        return late
 
-    def _terminate_call(self, slot: ResourceSlot, left: set[ResourceId]) -> Call:
-        aborted = slot.resume_call or slot.suspend_call or slot.call
-        slot.handle.reason = StateChangeReason.RUNDOWN
-
+    def _call_of(self, step: Callable[[ResourceSlot], None], slot: ResourceSlot, left: set[ResourceId]) -> Call:
         def work() -> None:
             try:
-                self._entry.terminate_without_kill(slot, aborted)
+                step(slot)
             except ClusterError as error:
                 # Undo failures with other codes are retried afterwards, together with all other undo records.
                 if error.code in MAY_STILL_RUN:
@@ -241,7 +255,8 @@ class Terminator:
 
 
 def _is_busy(slot: ResourceSlot) -> bool:
-    return slot.state is not ResourceState.OFFLINE or (slot.call is not None and not _is_closing(slot))
+    has_call = slot.call is not None and not _is_closing(slot)
+    return slot.state is not ResourceState.OFFLINE or slot.is_inherited or has_call
 
 
 def _is_closing(slot: ResourceSlot) -> bool:

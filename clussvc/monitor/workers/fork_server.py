@@ -22,7 +22,7 @@ import msgspec
 from clussvc.model.messages import encodable
 from clussvc.monitor.workers.channel import receive_with_descriptors
 from clussvc.monitor.workers.program import WorkerProgram
-from clussvc.monitor.workers.server_messages import MEMORY_BYTES_MAX, SHOW_STACKS, Exited, Fork, Forked, Notice
+from clussvc.monitor.workers.server_messages import END_WITH_STACKS, MEMORY_BYTES_MAX, Exited, Fork, Forked, Notice
 from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.system.process.signals import let_forks_be_stopped
 from clussvc.system.process.tree import RESOURCE_MARKER
@@ -100,7 +100,7 @@ class ForkServer:
                 os.close(output)
             let_forks_be_stopped()
             faulthandler.enable()
-            faulthandler.register(SHOW_STACKS)
+            faulthandler.register(END_WITH_STACKS, chain=True)
             if request.resource:
                 os.environ[RESOURCE_MARKER] = request.resource
             WorkerProgram(socket.socket(fileno=control), self._catalogue, request.tag).run()

@@ -9,8 +9,8 @@ import msgspec
 
 MEMORY_BYTES_MAX: Final = 1 << 30
 """A worker that uses more memory is killed. The programs that it starts do not count."""
-SHOW_STACKS: Final = signal.SIGRTMAX
-"""Makes a worker write the stacks of its threads to the resource's log, even while one of them keeps the GIL."""
+END_WITH_STACKS: Final = signal.SIGRTMAX
+"""Makes a worker write the stacks of its threads to the resource's log and die, even while one keeps the GIL."""
 
 
 class Fork(msgspec.Struct, frozen=True):

@@ -93,11 +93,11 @@ class Worker:
                 else:
                     channel.close()
 
-    def kill(self) -> None:
-        """Send SIGKILL, now or as soon as the process exists. It runs no further instruction of its own."""
+    def kill(self, number: int = signal.SIGKILL) -> None:
+        """Send a fatal signal. A process that does not exist yet gets SIGKILL as soon as it does."""
         with self._lock:
             self.was_killed = self.exit is None
-        self.send_signal(signal.SIGKILL)
+        self.send_signal(number)
 
     def send_signal(self, number: int) -> None:
         """Signal the process, if it exists."""

@@ -12,7 +12,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import WorkerEnded
 from clussvc.monitor.calls.pool import Call
 from clussvc.monitor.workers.channel import ChannelClosedError
-from clussvc.monitor.workers.server_messages import MEMORY_BYTES_MAX, SHOW_STACKS, Exited
+from clussvc.monitor.workers.server_messages import END_WITH_STACKS, MEMORY_BYTES_MAX, Exited
 from clussvc.monitor.workers.supervisor import Worker
 from clussvc.system.syscalls import monotonic_ms
 
@@ -21,7 +21,7 @@ GRACE_MS: Final = 50
 worker then keeps its state for ``terminate``.
 """
 EXIT_NOTICE_MS: Final = 500
-"""How long a worker whose channel has broken may take to end by itself."""
+"""How long a worker whose channel has broken, or that writes its stacks, may take to end by itself."""
 WORKER_ENDED: Final = "worker-ended"
 
 
@@ -62,12 +62,11 @@ class WorkerCall:
             _is_readable(descriptor, None, self.call.give_up_descriptor())
         if self.is_given_up and self._kill_at_ms is None:
             self._kill_at_ms = monotonic_ms() + GRACE_MS
-            if self.call is not None and self.call.timed_out:
-                self.worker.send_signal(SHOW_STACKS)
         if self._kill_at_ms is not None:
             left_ms = self._kill_at_ms - monotonic_ms()
             if left_ms <= 0 or not _is_readable(descriptor, left_ms):
-                self.worker.kill()
+                has_timed_out = self.call is not None and self.call.timed_out
+                self.worker.kill(END_WITH_STACKS if has_timed_out else signal.SIGKILL)
                 raise ChannelClosedError
         self.is_in_worker = False
 

@@ -223,7 +223,8 @@ class Resource(Protocol):
     def suspended(self) -> bool:
         """True from just before ``suspend`` until ``resume`` has returned, or else until the next start.
 
-        Threads of the type must not act meanwhile. ``terminate`` also sees True after a suspension that failed halfway.
+        Threads of the type must not act meanwhile. ``terminate`` also sees True after a suspension that failed halfway,
+        and after the service and the monitor have both died.
         """
 
     @property

@@ -10,11 +10,12 @@ online.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.index import index_of
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
@@ -39,9 +40,10 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     mine = {item: everywhere for item, everywhere in _claimed_by(config, resource).items() if item not in had}
     if not mine:
         return None
+    rivals = _types_claiming(config, {kind for kind, _ in mine})
     for other in config.resources.values():
         # Instances inherit all their values from the parent resource.
-        if other.id == resource.id or other.instance_of is not None:
+        if other.type not in rivals or other.id == resource.id or other.instance_of is not None:
             continue
         theirs = _claimed_by(config, other)
         for item in sorted(theirs.keys() & mine.keys()):
@@ -55,6 +57,12 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
                 owner = Message("node {node} as its host address", node=node.name)
                 return claimed_twice(resource.name, "address", address, owner, shared=True)
     return None
+
+
+def _types_claiming(config: Config, kinds: Set[str]) -> set[str]:
+    """Return the types in use that claim one of these kinds of items."""
+    types = {name: find_type(config, name) for name in index_of(config.resources).types}
+    return {name for name, info in types.items() if info and any(claim.kind in kinds for claim in info.claims)}
 
 
 def _are_on_different_disks(config: Config, one: Resource, other: Resource, path: str) -> bool:

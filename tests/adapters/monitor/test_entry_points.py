@@ -15,6 +15,7 @@ from clussvc.monitor.calls.pool import CallPool
 from clussvc.monitor.checkpoints import CheckpointManager
 from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
+from clussvc.monitor.failsafe.started_resources import StartedResources
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.plugin.monitor_link.active_calls import ActiveCalls
@@ -79,6 +80,7 @@ class Handle:
     reason = StateChangeReason.UNKNOWN
     suspended = False
     run_number = 1
+    hosted = None
     server_health = SimpleNamespace(run=lambda _, check: check())
 
     def __init__(self, **properties: object) -> None:
@@ -97,9 +99,8 @@ class Handle:
 
 def driven(folder: Path, service: Service, **properties: object) -> tuple[EntryPoints, ResourceSlot]:
     pool = CallPool(lambda call, outcome: None, ActiveCalls(folder / "calls"))
-    entry = EntryPoints(
-        service, UndoLog(folder), pool, CheckpointManager(folder, lambda *_: None, bytes), can_freeze=lambda: True
-    )
+    checkpoints = CheckpointManager(folder, lambda *_: None, bytes)
+    entry = EntryPoints(service, UndoLog(folder), StartedResources(folder), pool, checkpoints, can_freeze=lambda: True)
     return entry, ResourceSlot(spec=spec("svc", "fake"), handle=Handle(**properties), instance=service)
 
 

@@ -13,9 +13,11 @@ from clussvc.model.facts.resources.causes import CallTimedOut, WorkerEnded
 from clussvc.model.monitor_messages import (
     BringOnline,
     DeadmanFired,
+    EverythingTerminated,
     MonitorDied,
     OpenResource,
     TakeOffline,
+    TerminateEverything,
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
@@ -138,7 +140,10 @@ def test_the_successor_of_a_dead_monitor_runs_terminate(driver, tmp_path):
     assert ONLINE is driver.online(resource).state
     os.kill(driver.host.pid, signal.SIGKILL)
     driver.wait(MonitorDied)
-    driver.start()
+    driver.host.start()
+    driver.send(TerminateEverything(ticket=7, why="a new monitor", piecemeal=True))
+    driver.wait(EverythingTerminated, lambda reply: reply.ticket == 7)
+    assert service.exists(), "a slow script would delay all other resources"
 
     driver.send(OpenResource(spec=resource))
     driver.send(TerminateResource(resource=resource.resource, epoch=1))
@@ -157,6 +162,38 @@ def test_a_terminate_that_hangs_is_a_stop_failure_while_the_service_runs(driver,
     driver.send(TerminateResource(resource=resource.resource, epoch=1))
 
     assert FAILED is driver.wait_state(resource, OFFLINE, FAILED).state
+    service.unlink()
+
+
+@pytest.mark.safety
+def test_a_successor_that_is_told_of_no_resource_runs_terminate_with_the_latest_properties(driver, tmp_path):
+    """That is all that ``clussvc release`` asks of it, after the service has died too."""
+    text = SERVICE + defining("online", "resource.Service += '.chosen'; pathlib.Path(resource.Service).touch()")
+    text += defining("terminate", "os.unlink(resource.Service)")
+    resource = script(tmp_path, text, Service=str(tmp_path / "service"))
+    assert ONLINE is driver.online(resource).state
+    os.kill(driver.host.pid, signal.SIGKILL)
+    driver.wait(MonitorDied)
+    assert (tmp_path / "service.chosen").exists()
+
+    driver.host.start()
+    driver.send(TerminateEverything(ticket=7, why="its service has ended"))
+
+    assert () == driver.wait(EverythingTerminated, lambda reply: reply.ticket == 7).left
+    assert not (tmp_path / "service.chosen").exists()
+
+
+@pytest.mark.safety
+@pytest.mark.parametrize("statement", ["raise OSError('refused')", "os._exit(1)", "time.sleep(600)"])
+def test_a_terminate_that_fails_when_everything_must_stop_leaves_its_resource(driver, tmp_path, statement):
+    service = tmp_path / "service"
+    text = SERVICE + defining("terminate", f"if is_alive(resource): {statement}")
+    resource = script(tmp_path, text, Service=str(service))
+    assert ONLINE is driver.online(resource).state
+
+    driver.send(TerminateEverything(ticket=7, why="the lease expired"))
+
+    assert (resource.resource,) == driver.wait(EverythingTerminated, lambda reply: reply.ticket == 7).left
     service.unlink()
 
 
