@@ -130,7 +130,7 @@ PATHS = (
     ("LOST_NAME", "one discarded log", "the next one replaces it"),
     ("service.log monitor.log monitor.log.1", "FILE_BYTES_MAX, BYTES_MAX", "rotation"),
     ("resource-logs", "NODE_BYTES_MAX; DELETED_KEPT of deleted resources", "rotation, RETENTION_S, the sweeper"),
-    ("state <check_socket> smb-*", "one for each running resource", "the resource stops"),
+    ("state started <check_socket> smb-*", "one for each running resource", "the resource stops"),
     ("<dirty_marker>", "one directory for each monitor", "the sweeper, for separate monitors"),
     ("hook-locks own ocf-* *.metrics *.figures *-backups.figures", "one for each resource", "the sweeper"),
     ("*.volume", "one for each data directory of a resource", "the sweeper"),

@@ -422,6 +422,7 @@ class EntryPoints:
         Without ``hint_timeout_ms``, a script's health checks are asked only if its ``terminate`` has failed.
         """
         self._checkpoints.unwatch(slot.spec.resource)
+        pause_ms = RETRY_INTERVAL_MS
         while True:
             problem, failure = self._call_terminate(slot)
             try:
@@ -437,9 +438,11 @@ class EntryPoints:
                 problem = error
             if problem is None:
                 return
-            if monotonic_ms() + RETRY_INTERVAL_MS >= deadline_ms:
+            if monotonic_ms() + pause_ms >= deadline_ms:
                 raise problem
-            cancellation.sleep(RETRY_INTERVAL_MS / 1000)
+            cancellation.sleep(pause_ms / 1000)
+            if failure:
+                pause_ms *= 2  # Each round may crash a worker, and fills the log.
 
     def _still_runs(self, slot: ResourceSlot, hint_timeout_ms: int) -> bool:
         if slot.instance is not None and slot.instance.knows_its_service:

@@ -5,6 +5,7 @@ Its workers have the same command line.
 
 from __future__ import annotations
 
+import codecs
 import gc
 import io
 import multiprocessing
@@ -32,6 +33,7 @@ def main() -> None:
     if isinstance(sys.stdout, io.TextIOWrapper):  # What scripts print would otherwise stay in the buffer.
         sys.stdout.reconfigure(line_buffering=True, errors="backslashreplace")
     multiprocessing.set_start_method("fork")  # With any other, a child could not import the script.
+    codecs.lookup("idna")  # Each worker would otherwise import it for its first connection.
     catalogue = installed_types()
     for name in IN_WORKERS:
         shape_of(catalogue.find(name))

@@ -51,8 +51,10 @@ from clussvc.resources.types.script.lint import (
 )
 from clussvc.resources.types.script.loader import (
     MODULE_NAME,
+    CompiledScript,
     Functions,
     Script,
+    compile_script,
     explain,
     load_script,
     read_script,
@@ -86,8 +88,8 @@ _NOTICES: Final = ("log_output", "raise_warning", "clear_warning", "report_event
 class _Findings:
     """What a resource knows about its script, beyond the life of one worker."""
 
-    text: bytes | None = None
-    """The script as it was opened. The file may be broken by the time that another worker has to stop the service."""
+    script: CompiledScript | None = None
+    """The script as it was last opened. The file may be broken when another worker has to stop the service."""
     has_reported_dead: bool = False
     unconfirmed_alive: int = 0
     always_alive: bytes | None = None
@@ -95,7 +97,7 @@ class _Findings:
 
     @property
     def is_always_alive(self) -> bool:
-        return self.text is not None and self.text == self.always_alive
+        return self.script is not None and self.script.text == self.always_alive
 
 
 class ScriptResource:
@@ -240,11 +242,14 @@ class GenericScript(ReplicaType):
         self._script: Script | None = None
         self._view = ScriptResource(resource)
         self._path = ""
+        self._is_replacement = False
         self.worker_memory = _Findings()
 
     def inherit_worker_memory(self, memory: _Findings, *, is_replacement: bool) -> None:
-        """Keep the findings of a run whose worker has ended. A new run only knows a script that is always alive."""
-        self.worker_memory = memory if is_replacement else _Findings(always_alive=memory.always_alive)
+        """Keep the findings of a run whose worker has ended. A new run only keeps those about the script's text."""
+        self._is_replacement = is_replacement
+        lasting = _Findings(script=memory.script, always_alive=memory.always_alive)
+        self.worker_memory = memory if is_replacement else lasting
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -340,9 +345,12 @@ class GenericScript(ReplicaType):
         self._path = text_property(self.resource, "ScriptFilepath")
         if not self._path:
             return  # Not configured yet; online reports the missing property.
-        self._script = load_script(self._path, self.worker_memory.text)
+        compiled = self.worker_memory.script
+        if compiled is None or not self._is_replacement:
+            compiled = compile_script(self._path, compiled)
+        self._script = load_script(self._path, compiled)
         sys.modules[MODULE_NAME] = self._script.module  # That is where pickle looks for its functions and classes.
-        self.worker_memory = replace(self.worker_memory, text=self._script.text)
+        self.worker_memory = replace(self.worker_memory, script=compiled)
         self._functions = self._script.functions
         self.acknowledgers_max = int(self._script.names.get("ACKNOWLEDGERS_MAX", 0))
         self.keeps_acknowledged = self._script.names.get("KEEPS_ACKNOWLEDGED") is True
@@ -558,7 +566,7 @@ class GenericScript(ReplicaType):
         if findings.unconfirmed_alive + 1 < UNCONFIRMED_ALIVE_MAX:
             self.worker_memory = replace(findings, unconfirmed_alive=findings.unconfirmed_alive + 1)
             return True
-        self.worker_memory = replace(findings, always_alive=findings.text)
+        self.worker_memory = replace(findings, always_alive=self._script.text if self._script else None)
         self.resource.log_warning(
             f"{ALIVE_WHILE_STOPPED}, so it cannot tell whether the service has stopped and is no longer used for "
             "that. If the service runs there outside the cluster, stop it"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import marshal
 import os
 import re
 import traceback
@@ -11,7 +12,7 @@ from dataclasses import dataclass
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import module_from_spec
 from types import CodeType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import ExceptionRaised
@@ -34,6 +35,9 @@ _IN_AN_INSTALLATION: Final = re.compile(
     r"(/usr/lib|/opt)/clussvc(/[^/]+)?/lib(64)?/python3[.\d]+/site-packages/resource_scripts/\w+\.py"
 )
 """Paths of bundled scripts that templates have stored. They contain the version of the package or of Python."""
+
+_handed_over: Final[dict[tuple[str, bytes], bytes]] = {}
+"""The code of the script that this process has opened, by its path and text. Its checks load it again."""
 
 Functions = dict[str, Callable[..., object]]
 
@@ -60,13 +64,33 @@ def folded(name: str) -> str:
     return name.casefold().replace("_", "")
 
 
-def load_script(path: str, text: bytes | None = None) -> Script:
-    """Execute a script and find its entry points. ``text`` replaces the content of the file.
+@dataclass(frozen=True, slots=True)
+class CompiledScript:
+    """A script in a form that can pass to another worker. Compiling it again would double the time of its start."""
+
+    path: str
+    text: bytes
+    marshalled: bytes
+
+
+def compile_script(path: str, known: CompiledScript | None) -> CompiledScript:
+    """Read and compile a script, unless it is still the ``known`` one. Raises like ``load_script``."""
+    text = read_script(path)
+    if known is not None and (known.path, known.text) == (path, text):
+        return known
+    return CompiledScript(path, text, marshal.dumps(_compile(path, text)))
+
+
+def load_script(path: str, compiled: CompiledScript | None = None) -> Script:
+    """Execute a script and find its entry points. ``compiled`` replaces the content of the file.
 
     Raises ClusterError: ``script-unreadable``, ``script-too-long``, ``script-syntax``, ``script-failed``,
     ``script-incomplete``.
     """
-    text = read_script(path) if text is None else text
+    if compiled is not None:
+        _handed_over.clear()
+        _handed_over[path, compiled.text] = compiled.marshalled
+    text = read_script(path) if compiled is None else compiled.text
     code = _compile(path, text)
     module = module_from_spec(ModuleSpec(MODULE_NAME, SourceFileLoader(MODULE_NAME, path)))
     module.__file__ = _current_path(path)
@@ -124,6 +148,8 @@ def _current_path(path: str) -> str:
 
 @functools.lru_cache(maxsize=COMPILED_MAX)
 def _compile(path: str, text: bytes) -> CodeType:
+    if marshalled := _handed_over.get((path, text)):
+        return cast(CodeType, marshal.loads(marshalled))  # noqa: S302 -- an earlier worker of the resource wrote it
     try:
         return compile(text, path, "exec", dont_inherit=True)
     except (SyntaxError, ValueError) as error:

@@ -57,6 +57,10 @@ def trace(folder: Path) -> list[tuple[str, str, int]]:
     return [(word, state, int(pid)) for word, state, pid in map(str.split, lines)]
 
 
+def logged(folder: Path) -> bytes:
+    return b"".join(path.read_bytes() for path in store_directory(folder).rglob("*") if path.is_file())
+
+
 def checking(statement: str) -> str:
     """Return a script whose health check runs the statement once the file ``due`` exists."""
     return TRACING + (
@@ -119,10 +123,7 @@ def test_the_log_shows_where_a_call_has_hung(driver, tmp_path):
     (tmp_path / "due").touch()
     driver.wait_state(hung, FAILED)
 
-    def logged():
-        return b"".join(path.read_bytes() for path in store_directory(tmp_path).rglob("*") if path.is_file())
-
-    wait_until(lambda: b"in looks_alive" in logged(), "the stack is in the log")
+    wait_until(lambda: b"in looks_alive" in logged(tmp_path), "the stack is in the log")
 
 
 SERVICE = """
@@ -285,6 +286,22 @@ def test_a_new_worker_stops_the_service_although_the_file_is_broken_by_then(driv
     driver.wait_state(crashing, OFFLINE)
 
     assert ("terminate", "fresh") == trace(tmp_path)[-1][:2]
+
+
+def test_a_script_is_compiled_again_only_when_it_has_changed(driver, tmp_path):
+    """The compiler's warning about ``is`` shows each compilation."""
+    text = TRACING + "assert state is not 'other'\n"
+    resource = script(tmp_path, text, Folder=str(tmp_path))
+    path = Path(resource.private["ScriptFilepath"])
+    for change in ("", "", "state = 'edited'\ndef online(resource): note(resource, 'online')\n"):
+        path.write_text(path.read_text() + change)
+        driver.online(resource)
+        driver.send(TakeOffline(resource=resource.resource, epoch=1))
+        driver.wait_state(resource, OFFLINE)
+    driver.stop()
+
+    assert ["started", "started", "edited"] == [state for word, state, _ in trace(tmp_path) if word == "online"]
+    assert 2 == logged(tmp_path).count(b"SyntaxWarning")
 
 
 def test_changes_to_the_process_stay_in_the_worker(node):  # noqa: F811
