@@ -196,13 +196,10 @@ class HealthSupervisor:
             owner_suffices=self._quorum.settings.on_disk,
         )
 
-    def propose_withdrawal(self, resources: LocalResources) -> None:
+    def propose_withdrawal(self, start_failure: str = "") -> None:
         """Declare this node down if it has withdrawn or its monitor does not start, so that its groups can move."""
         context, config = self._context, self._context.config
-        if context.phase is not NodePhase.ASKING or config is None:
-            return
-        start_failure = resources.monitors.start_failure(context.now_ms)
-        if not (self.own.withdrawn or start_failure):
+        if context.phase is not NodePhase.ASKING or not (self.own.withdrawn or start_failure) or config is None:
             return
         member, leader = context.member, context.leader.node
         if member is not None and member.up and leader is not None and leader not in self.own.probe.unreachable:

@@ -810,7 +810,7 @@ class NodeCore:
         if self._health.diagnosis.due(context.now_ms):
             network.send_member_lists()
             self._health.diagnose()
-        self._health.propose_withdrawal(resources)
+        self._health.propose_withdrawal(resources.monitors.start_failure(context.now_ms))
         until_ms = quorum.until_ms()
         if admission.active:
             resources.extend_leases(until_ms)
