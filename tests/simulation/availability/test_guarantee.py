@@ -133,7 +133,7 @@ def withdrawal_counts_although_its_fault_has_ended():
         group = serving_follower(world)
         world.close_port("n2", to=True, by=True)
         too_brief_to_exclude = (links_module.CutOffNodes, "overdue", lambda *_: set())
-        lost_proposal = (HealthSupervisor, "propose_withdrawal", lambda _: None)
+        lost_proposal = (HealthSupervisor, "propose_withdrawal", lambda *_: None)
         with broken_by(too_brief_to_exclude, lost_proposal)():
             with broken_by((regroup, "has_released", lambda *_: False))():  # The first heartbeats are lost too.
                 world.run_until(lambda: world.node("n2").core.phase is NodePhase.ASKING)

@@ -18,7 +18,7 @@ _HEALTH_RULES = frozenset({"node health"})
 _CLOSED = repeated("closed port", every_ms=18_000, for_ms=(16_000, 18_000), picks={2: 0.9})
 
 
-def _withdraw_before_release(health: HealthSupervisor) -> None:
+def _withdraw_before_release(health: HealthSupervisor, _start_failure: str) -> None:
     """Propose the withdrawal as soon as the node is unhealthy, even while resources still run."""
     context, known = health._context, health._context.member
     unhealthy = health.fault is not HealthFault.NONE
@@ -58,7 +58,7 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         caught_as=_HEALTH_RULES,
         broken=broken_by(
             (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
-            (HealthSupervisor, "propose_withdrawal", lambda health: None),
+            (HealthSupervisor, "propose_withdrawal", lambda *_: None),
             (LinkSupervisor, "coordinate", lambda *_, **__: None),
             (regroup, "withdrawal_received", lambda table, member: False),
         ),
