@@ -46,10 +46,10 @@ class PrimaryBusyError(OSError):
     """The primary's node has accepted a request, but has not answered in time."""
 
 
-def connect(resource: Resource, layout: Layout, address: str, timeout_s: float = IDLE_TIMEOUT_S) -> Channel:
-    """Open a channel to the primary's node."""
+def connect(resource: Resource, layout: Layout, address: str, timeout_s: float | None = None) -> Channel:
+    """Open a channel to the primary's node. By default, it outlasts a tolerated pause of that node."""
     channel = Channel.connect(address, layout.peer_port, Credentials.of(resource, layout.secret), CONNECT_TIMEOUT_S)
-    channel.set_timeout(timeout_s)
+    channel.set_timeout(timeout_s or resource.waits.outlasting_s(IDLE_TIMEOUT_S))
     return channel
 
 
@@ -97,6 +97,7 @@ class Follower:
         self._events: list[str] | None = None
         self._applied_events: tuple[list[str] | None, History] = None, History()
         self._channel: Channel | None = None
+        self._channel_address = ""
         self._wake, self._wake_reporter, self._stopping = threading.Event(), threading.Event(), threading.Event()
 
     def start(self) -> None:
@@ -159,6 +160,7 @@ class Follower:
             self._wake.wait(pause_s)
             self._wake.clear()
             pause_s = CHECK_INTERVAL_S
+            self._leave_failed_network()
             try:
                 if self._may_act and not self._stopping.is_set() and not self._step():
                     pause_s = RETRY_S
@@ -168,6 +170,12 @@ class Follower:
                 if text != self._error and self._may_act:
                     self._resource.log_warning(f"following the primary: {text}")
                 self._error = text
+
+    def _leave_failed_network(self) -> None:
+        """End the report channel if the primary is now reached at another address. Its timeout would be too late."""
+        leader, channel = self.leader, self._channel
+        if leader is not None and channel is not None and self._channel_address != self._address(leader):
+            channel.interrupt()
 
     def _step(self) -> bool:
         """Bring the replication closer to what is wanted. Return False if there is more to do."""
@@ -315,11 +323,14 @@ class Follower:
             self._wake_reporter.wait(started_s + CHECK_INTERVAL_S - time.monotonic())
 
     def _report_to(self, leader: Primary) -> None:
-        channel = connect(self._resource, self._server.layout, self._address(leader), REPORT_TIMEOUT_S)
+        address = self._address(leader)
+        channel = connect(self._resource, self._server.layout, address, REPORT_TIMEOUT_S)
         with contextlib.closing(channel):
-            self._channel = channel
+            self._channel, self._channel_address = channel, address
             channel.send({"request": "report", "node": self._resource.node_name})
             while self.leader == leader:
+                # The primary drops a replica whose channel is closed, so the channel must outlast its pause.
+                channel.set_timeout(self._resource.waits.outlasting_s(REPORT_TIMEOUT_S))
                 message = channel.receive()
                 self._events = message.get("events")
                 self._is_primary_blocked = bool(message.get("blocked"))

@@ -21,7 +21,7 @@ from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
-from clussvc.resources.types.mariadb.replication.channel import Channel, Credentials, Listener
+from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel, Credentials, Listener
 from clussvc.resources.types.mariadb.replication.cloner import Cloner
 from clussvc.resources.types.mariadb.replication.drain import Drain, measure_backlog, replay_error
 from clussvc.resources.types.mariadb.replication.follower import (
@@ -359,6 +359,7 @@ class LocalReplica:
 
     def _serve(self, channel: Channel) -> None:
         """Answer a request from another node. A node that is not the primary closes the channel."""
+        channel.set_timeout(self._resource.waits.outlasting_s(IDLE_TIMEOUT_S))
         request, source = channel.receive(), self.source
         if source is None or self._resource.suspended:
             return

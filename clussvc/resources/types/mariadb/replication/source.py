@@ -10,7 +10,7 @@ from typing import Final
 from clussvc.plugin.replication import CommitRule, Observation, ReplicaConnection
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb import facts
-from clussvc.resources.types.mariadb.replication.channel import Channel
+from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
 from clussvc.resources.types.mariadb.replication.progress import BinlogMeter, Progress
 from clussvc.resources.types.mariadb.replication.unacknowledged import HeldReplies, LockReleaser
 from clussvc.resources.types.mariadb.replication.watchdog import WAITING, Watchdog
@@ -79,6 +79,7 @@ class ReplicationSource:
         try:
             while not self._is_over and self._links.get(node) is link:
                 is_awaited = self.rule.count > 0 and node in self.rule.replicas
+                channel.set_timeout(self._resource.waits.outlasting_s(IDLE_TIMEOUT_S))
                 channel.send({"events": self.events, "awaited": is_awaited, "blocked": self.lacks_acknowledger()})
                 message = channel.receive()
                 with self._changed:
