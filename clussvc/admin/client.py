@@ -32,10 +32,12 @@ from clussvc import api
 from clussvc.admin import chunking
 from clussvc.admin.endpoints import CERTIFICATE_FILES as CERTIFICATE_FILES
 from clussvc.admin.endpoints import (
+    CONNECT_TIMEOUT_S,
     RECONNECT_PAUSE_S,
     RECONNECT_S,
     TRANSIENT,
     Endpoint,
+    NoAnswer,
     TlsEndpoint,
     UnixEndpoint,
     first_to_answer,
@@ -633,11 +635,46 @@ class ClusterClient:
             self.close()
         if object_ in self._open:
             return self._open[object_]
-        endpoint, connected = first_to_answer(self._endpoints, lambda endpoint: endpoint.open(), HEAD_START_S)
+        endpoint, connected = self._connect()
         self._prefer(endpoint)
         if isinstance(endpoint, TlsEndpoint):
             connected = self._watched(endpoint, connected)
         return self._wrap(object_, connected)
+
+    def _connect(self) -> tuple[Endpoint, socket.socket]:
+        """Connect to the first endpoint that answers. If none does, wait for those that may only be stalled."""
+        silent: dict[TlsEndpoint, NoAnswer] = {}
+
+        def open_(endpoint: Endpoint) -> socket.socket:
+            try:
+                return endpoint.open()
+            except NoAnswer as problem:
+                assert isinstance(endpoint, TlsEndpoint)
+                silent[endpoint] = problem
+                raise
+
+        try:
+            return first_to_answer(self._endpoints, open_, HEAD_START_S)
+        except ClusterError:
+            limit_s = (self._call_timeout_s or CALL_TIMEOUT_S) - CONNECT_TIMEOUT_S
+            if not silent or limit_s <= 0:
+                raise
+            from clussvc.admin.stalled_nodes import connect_after_stall
+
+            directory = next(iter(silent)).directory
+            connection = connect_after_stall(silent, self._untried_nodes(directory), limit_s)
+            if connection is None:
+                raise
+            return connection
+
+    def _untried_nodes(self, directory: Path) -> list[TlsEndpoint]:
+        """Return the nodes that the certificate directory lists besides this client's endpoints."""
+        tried = {(endpoint.host, endpoint.port) for endpoint in self._endpoints if isinstance(endpoint, TlsEndpoint)}
+        try:
+            listed = _read_endpoints(directory / CERTIFICATE_FILES["addresses"])
+        except ClusterError:
+            return []
+        return [TlsEndpoint(host, port, directory) for host, port in listed if (host, port) not in tried]
 
     def _watched(self, endpoint: TlsEndpoint, connected: socket.socket) -> socket.socket:
         from clussvc.admin.node_watch import NodeWatch, WatchedSocket

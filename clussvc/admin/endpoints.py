@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
@@ -31,6 +32,15 @@ TRANSIENT = (*UNREACHABLE, "connection-lost", "no-configuration")
 
 CERTIFICATE_FILES = {"certificate": "certificate.pem", "key": "key.pem", "ca": "ca.pem", "addresses": "addresses"}
 """File names in a certificate directory, by the keys of ``Cluster.make_admin_certificate``."""
+
+
+class NoAnswer(ClusterError):
+    """A TLS port has neither answered nor refused, so its node may only be stalled."""
+
+    def __init__(self, message: str, *, was_accepted: bool) -> None:
+        super().__init__("cannot-connect", message, retryable=True)
+        self.was_accepted = was_accepted
+        """Whether the machine accepted the connection, which shows that it runs and that its port is open."""
 
 
 class UnixEndpoint:
@@ -111,11 +121,16 @@ class TlsEndpoint:
             _set_options(plain)
             self.peer_address = plain.getpeername()[0]
         except OSError as problem:
-            raise ClusterError(
-                "cannot-connect", f"{where} does not answer: {error_text(problem)}.", retryable=True
-            ) from problem
+            message = f"{where} does not answer: {error_text(problem)}."
+            if isinstance(problem, TimeoutError) or problem.errno == errno.EHOSTUNREACH:  # It may miss ARP requests.
+                raise NoAnswer(message, was_accepted=False) from problem
+            raise ClusterError("cannot-connect", message, retryable=True) from problem
         try:
             wrapped = context.wrap_socket(plain)
+        except TimeoutError as problem:
+            plain.close()
+            message = f"{where} accepts connections, but its service does not answer."
+            raise NoAnswer(message, was_accepted=True) from problem
         except OSError as problem:
             plain.close()
             message = f"{where} could not be verified as a node of the cluster: {error_text(problem)}."
