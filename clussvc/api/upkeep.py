@@ -75,7 +75,7 @@ def update() -> UpgradePlan:
 @OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def restart(name: str, process: str = "") -> ServiceProcess:
     """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
-    of 6 s.
+    of at least 6 s.
     """
 
 

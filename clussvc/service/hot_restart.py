@@ -81,6 +81,8 @@ class HotRestart:
         self._access, self._node_config, self._clock, self._objection = access, file, clock, objection
         self._process = os.urandom(8).hex()
         self._wanted_until_ms = self._probed_until_ms = 0
+        self._probe_ms = 0
+        """How long the last trial start of the installed program took."""
         self._lent_until_ms = max(previous.estate.leases_until_ms.values(), default=0) if previous else 0
         runs = releases()["runs"]
         self.monitors_release = previous.monitors_release if previous else runs
@@ -113,6 +115,7 @@ class HotRestart:
             "waits": self.wait_reason,
             "incarnation": view.incarnation if view.phase is NodePhase.MEMBER else 0,
             "certain": self._clock.now_ms() > self._lent_until_ms,
+            "probe_ms": self._probe_ms,
         }
 
     def _obstacle(self) -> str:
@@ -126,6 +129,7 @@ class HotRestart:
         if self._clock.now_ms() >= self._probed_until_ms:
             if reason := restart_obstacle(releases()["installed"]):
                 return reason
+            began_ms = self._clock.now_ms()
             try:
                 result = subprocess.run([*_program(), "handover"], capture_output=True, timeout=PROBE_TIMEOUT_S)
             except (OSError, subprocess.SubprocessError) as error:
@@ -135,6 +139,7 @@ class HotRestart:
                 return f"the installed program cannot take over ({reason or f'exit status {result.returncode}'})"
             if result.stdout.decode().strip() != PROTOCOL_VERSION:
                 return "the installed release uses another resource monitor protocol"
+            self._probe_ms = self._clock.now_ms() - began_ms
             self._probed_until_ms = self._clock.now_ms() + PROBE_VALID_MS
         return ""
 

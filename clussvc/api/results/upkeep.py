@@ -103,3 +103,4 @@ class ServiceProcess(NodeReply):
     waits: NotRequired[str]
     incarnation: NotRequired[int]
     certain: NotRequired[bool]
+    probe_ms: NotRequired[int]

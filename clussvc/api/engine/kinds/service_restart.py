@@ -6,6 +6,7 @@ The node may be the one that runs the operation. Its new process, or the next co
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -15,18 +16,28 @@ from clussvc.api.engine.kind import Kind, Plan, Planner, Step
 from clussvc.api.engine.leftovers import TEMPORARY_CHANGE
 from clussvc.api.engine.run import Run
 from clussvc.api.support.arguments import assigned
+from clussvc.model.properties.constants import LEASE_MS_RANGE
 from clussvc.model.user_input.phrases import joined
+from clussvc.model.waits import Waits
 from clussvc.model.win32 import Win32
 
-LONG_LEASE_PROFILE: Final = "wan"
-LONG_LEASE_MS: Final = 6_000
-TIMEOUT_S: Final = 45.0
+USUAL_PROFILE: Final = "wan"
+USUAL_LEASE_MS: Final = 6_000
+"""The shortest lease with which a node restarts in place."""
+START_MS: Final = 5_000
+"""The least time that the new process gets for its start."""
+START_PER_PROBE: Final = 4
+"""It gets this many times what the trial start of the installed program took, which grows with the machine's load."""
+LEASE_USED_MS: Final = 700
+"""How much of the lease may have passed when the restart begins."""
+TIMEOUT_S: Final = 39.0
+"""The restart may take this much longer than the lease."""
 REQUEST_EXPIRY_S: Final = 3.0
 """How long a node may still act on the last request to restart."""
-RETURN_S: Final = 12.0
-"""A node that is away for longer has lost even the long lease."""
-SHORTENING_S: Final = 20.0
-"""The long leases run out well within this time, unless a node has stopped sending heartbeats."""
+RETURN_S: Final = 6.0
+"""A node that is away for this much longer than the lease has lost it."""
+SHORTENING_S: Final = 14.0
+"""The long leases run out well within their length plus this time, unless a node has stopped sending heartbeats."""
 _NO_PROCESS: Final = "-"
 """An id that no process has, so that the node neither restarts nor checks whether it could."""
 
@@ -49,7 +60,14 @@ def lengthen_lease(run: Run, node: str) -> None:
     run.progress(f"Restarting the cluster service on node '{node}'...")
     if "process" not in run.state:
         before = _require_ready(run, node)
-        run.save(node=node, process=before["process"], incarnation=before["incarnation"], lease=_lease_setting(before))
+        lease_ms = _needed_lease_ms(before, run.waits())
+        run.save(
+            node=node,
+            process=before["process"],
+            incarnation=before["incarnation"],
+            lease=_lease_setting(before, lease_ms),
+            lease_ms=lease_ms,
+        )
     lease = run.state["lease"]
     if lease:
         longer = api.cluster.set_properties([assigned(lease["name"], lease["during"])], [])
@@ -69,9 +87,10 @@ def restart_service(run: Run, node: str) -> None:
             return Outcome(WaitState.DONE)
         return Outcome(WaitState.PENDING, reply.get("silent") or reply["waits"] or "it has not rejoined")
 
-    state, reason = run.wait(poll, TIMEOUT_S)
+    timeout_s = _lease_s(run) + TIMEOUT_S
+    state, reason = run.wait(poll, timeout_s)
     if state is not WaitState.DONE:
-        message = f"The restart of {node} timed out after {TIMEOUT_S:.0f} s: {reason.rstrip('.')}."
+        message = f"The restart of {node} timed out after {timeout_s:.0f} s: {reason.rstrip('.')}."
         raise Failed(Win32.TIMEOUT, message, "not-restarted")
     run.save(may_be_away=False)
     if reply["incarnation"] != before["incarnation"]:
@@ -108,7 +127,7 @@ def _await_short_lease(run: Run, node: str) -> None:
         return Outcome(WaitState.PENDING, f"failovers are slow until the long lease of {joined(slow_nodes)} has ended")
 
     with contextlib.suppress(Failed):
-        run.wait(poll, SHORTENING_S)
+        run.wait(poll, _lease_s(run) + SHORTENING_S)
 
 
 def _await_return(run: Run, node: str) -> None:
@@ -119,7 +138,7 @@ def _await_return(run: Run, node: str) -> None:
         return Outcome(WaitState.DONE if is_back else WaitState.PENDING)
 
     run.sleep(REQUEST_EXPIRY_S)
-    run.wait(poll, RETURN_S)
+    run.wait(poll, _lease_s(run) + RETURN_S)
     run.save(may_be_away=False)
 
 
@@ -145,15 +164,28 @@ def _request_restart(cluster: Cluster, node: str, process: str) -> dict[str, Any
     return reply
 
 
-def _lease_setting(before: Mapping[str, Any]) -> dict[str, Any] | None:
+def _needed_lease_ms(before: Mapping[str, Any], waits: Waits) -> int:
+    """Return a lease in whole seconds that outlasts the start of the service, and a tolerated pause during it."""
+    start_ms = max(START_MS, START_PER_PROBE * before.get("probe_ms", 0))
+    needed_ms = waits.outlasting_ms(LEASE_USED_MS + start_ms)
+    return min(1_000 * math.ceil(needed_ms / 1_000), LEASE_MS_RANGE[1])
+
+
+def _lease_s(run: Run) -> float:
+    """Return the lease during the restart. An operation that release 0.5.0 has begun has not recorded it."""
+    return float(run.state.get("lease_ms", USUAL_LEASE_MS)) / 1_000
+
+
+def _lease_setting(before: Mapping[str, Any], lease_ms: int) -> dict[str, Any] | None:
     """Return the property that lengthens the lease with both its values, or None if the lease is long enough."""
     if before["profile"] == "auto":
         # Unlike a change of the profile, this keeps what the nodes have measured.
         minimum_ms = before["minimum_lease_ms"]
-        return {"name": "MinimumLease", "during": max(minimum_ms, LONG_LEASE_MS), "before": minimum_ms}
-    if before["lease_ms"] >= LONG_LEASE_MS:
+        return {"name": "MinimumLease", "during": max(minimum_ms, lease_ms), "before": minimum_ms}
+    if before["lease_ms"] >= lease_ms:
         return None
-    return {"name": "TimingProfile", "during": LONG_LEASE_PROFILE, "before": before["profile"]}
+    profile = USUAL_PROFILE if lease_ms == USUAL_LEASE_MS else f"{lease_ms}ms"
+    return {"name": "TimingProfile", "during": profile, "before": before["profile"]}
 
 
 KINDS: Final = (Kind(api.node.restart_service, plan, [Step(lengthen_lease), Step(restart_service)], restore_lease),)
