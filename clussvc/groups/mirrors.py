@@ -26,6 +26,7 @@ def mirror_view(config: Config, resource: Resource) -> MirrorView | None:
         available=tuple(sorted(config.node_name(each) for each in running if each and config.nodes[each].up)),
         size_bytes=mirror_size(disk),
         signature=str(disk.private.get("Signature", "")),
+        has_default_timeout="PeerTimeout" not in resource.effective_private,
     )
 
 

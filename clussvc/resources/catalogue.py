@@ -34,7 +34,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "MariaDB Replica": (".mariadb.replica:MariaDBReplica", 2),
     "Message Queuing": (".messaging.message_queuing:MessageQueuing", 3),
     "Message Trigger": (".messaging.message_trigger:MessageTrigger", 2),
-    "Mirror Replica": (".mirror.replica:MirrorReplica", 1),
+    "Mirror Replica": (".mirror.replica:MirrorReplica", 2),
     "Mirrored Disk": (".mirror.mirrored_disk:MirroredDisk", 1),
     "Network Load Balancing": (".nlb.network_load_balancing:NetworkLoadBalancing", 3),
     "Network Name": (".network.network_name:NetworkName", 5),

@@ -69,6 +69,8 @@ class MirrorView:
     size_bytes: int
     signature: str = ""
     """The UUID of the mirror's file system, if it has one yet."""
+    has_default_timeout: bool = False
+    """Whether nobody has set the replica's ``PeerTimeout``. The monitor gets the declared default like a set value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,6 +27,8 @@ RUN_DIRECTORY: Final = Path("/run/clussvc-drbd")
 STATE_DIRECTORY: Final = Path("/var/lib/drbd")
 PROC_FILE: Final = Path("/proc/drbd")
 COMMAND_TIMEOUT_S: Final = 120.0
+TIMEOUT_S_MAX: Final = 30
+"""The longest ``ping-timeout`` that DRBD accepts."""
 PROGRAMS: Final = ("drbdadm", "drbdsetup", "drbdmeta")
 _PEER_IS_OUTDATED: Final = 4
 """The exit status with which a fence-peer handler lets DRBD go on without its peer."""
@@ -105,6 +107,11 @@ def _rate_options(rate_mb: int) -> dict[str, str]:
     return {"resync-rate": f"{rate_mb}M", "c-max-rate": f"{rate_mb}M", "c-min-rate": f"{least_kb}k"}
 
 
+def _timeout_options(timeout_s: int) -> dict[str, int]:
+    """Return the options of the link, which are in tenths of a second."""
+    return {"ping-timeout": timeout_s * 10, "timeout": timeout_s * 20}
+
+
 def _endpoint(address: str, port: int, separator: str) -> str:
     return f"ipv6{separator}[{address}]:{port}" if ":" in address else f"ipv4{separator}{address}:{port}"
 
@@ -144,6 +151,13 @@ class Device:
         return self.name if self.version >= 9 else str(self.port)
 
     @property
+    def _link(self) -> tuple[str, ...]:
+        """The arguments by which drbdsetup names the connection to the peer."""
+        if self.version >= 9:
+            return self.name, str(1 - self._node_id)
+        return tuple(_endpoint(address, self.port, ":") for address in (self.address, self.peer_address))
+
+    @property
     def _node_id(self) -> int:
         """The id in the metadata of DRBD 9, which refuses any other. A blank disk gets one from the addresses."""
         with contextlib.suppress(OSError):  # A disconnect must not wait for the disk.
@@ -164,6 +178,7 @@ class Device:
         """
         is_9, fencing = self.version >= 9, "fencing resource-and-stonith;"
         rates = " ".join(f"{name} {value};" for name, value in _rate_options(rate_mb).items())
+        timeouts = " ".join(f"{name} {value};" for name, value in _timeout_options(timeout_s).items())
 
         def section(name: str, address: str, node_id: int) -> str:
             return (
@@ -187,7 +202,7 @@ resource {self.name} {{
     protocol C; {fencing if is_9 else ""}
     cram-hmac-alg sha256; shared-secret "{secret}"; verify-alg sha256;
     after-sb-0pri disconnect; after-sb-1pri discard-secondary; after-sb-2pri disconnect; rr-conflict disconnect;
-    connect-int 2; ping-int 1; ping-timeout {timeout_s * 10}; timeout {timeout_s * 20}; ko-count 5; max-buffers 8000;
+    connect-int 2; ping-int 1; {timeouts} ko-count 5; max-buffers 8000;
   }}
   {section(host, self.address, self._node_id)}
   {section("clussvc-peer", self.peer_address, 1 - self._node_id)}
@@ -229,10 +244,14 @@ resource {self.name} {{
 
     def disconnect(self) -> None:
         """Drop the link without telling the peer. After a negotiated disconnect, a primary would not hold writes."""
-        ends = [_endpoint(each, self.port, ":") for each in (self.address, self.peer_address)]
-        link = (self.name, str(1 - self._node_id)) if self.version >= 9 else ends
         # This fails if there is no link. Callers read the state afterwards.
-        run(("drbdsetup", "disconnect", *link, "--force=yes"))
+        run(("drbdsetup", "disconnect", *self._link, "--force=yes"))
+
+    def set_timeout(self, timeout_s: int, *, has_link: bool) -> None:
+        """Change the timeout without a new connection. Without a link, DRBD 8.4 has no such options to change."""
+        if has_link or self.version >= 9:
+            options = [f"--{name}={value}" for name, value in _timeout_options(timeout_s).items()]
+            _must("drbdsetup", "net-options", *self._link, *options)
 
     def promote(self, *, alone: bool, force: bool) -> None:
         """Become primary. DRBD refuses that without a link, unless ``alone`` is set."""

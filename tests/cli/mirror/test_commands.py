@@ -9,6 +9,7 @@ import pytest
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
+from clussvc.groups.mirrors import mirror_view
 from clussvc.groups.providers import mount_point_of
 from clussvc.model.facts.replicas.mirrors import Mounted, Resynchronising
 from clussvc.model.resources.replicas import ReplicaStatus
@@ -75,6 +76,17 @@ def test_a_template_takes_a_mirror_in_place_of_its_disk(run, access, name):
     assert ("Mirrored Disk", (1, 2)) == (disk.type, tuple(disk.possible_owners))
     users = [each for each in config.resources.values() if disk.id in each.depends_on]
     assert all(mount_point_of(config, each, 1) == "/srv/G" for each in users)
+
+
+def test_the_replicas_learn_that_the_peer_timeout_was_set_even_to_its_default(run, access, files):
+    def have_default_timeout():
+        config = access.config()
+        views = [mirror_view(config, resource) for resource in config.resources.values()]
+        return [view.has_default_timeout for view in views if view is not None]
+
+    assert have_default_timeout() == [True, True]
+    run(f"resource set '{access.config().resource_named('FILES Disk').private['Of']}' PeerTimeout=3")
+    assert have_default_timeout() == [False, False]
 
 
 def test_each_mirror_has_its_own_port_and_id(run):

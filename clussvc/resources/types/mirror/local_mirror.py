@@ -98,6 +98,8 @@ class LocalMirror:
         self._record = backing_disk.DiskRecord(settings.mirror_id)
         self._label = 0
         self._label_recorded = False
+        self._timeout_s = 0
+        """The timeout that DRBD has, or gets with the next connection."""
         self._resized_at_bytes = 0
         self._rejections = 0
         self._connecting = False
@@ -131,6 +133,13 @@ class LocalMirror:
     def trust(self) -> Trust:
         """What this node has recorded about the attached disk."""
         return self._record.trust(self._label)
+
+    @property
+    def _wanted_timeout_s(self) -> int:
+        view = self.view
+        if view is not None and view.has_default_timeout:
+            return self.wanted.timeout_outlasting_s(self._resource.waits)
+        return self.wanted.timeout_s
 
     @property
     def runs(self) -> bool:
@@ -171,7 +180,8 @@ class LocalMirror:
         take_down(self.device)
         self.settings = settings = self.wanted
         device = settings.device
-        self._write_config()
+        self._timeout_s = self._wanted_timeout_s
+        self._write_config(self._timeout_s)
         metadata = Metadata(disk=device.disk, minor=device.port, version=device.version)
         signature = self.view.signature if self.view else ""
         if backing_disk.has_grown(device.disk, metadata.last_known_bytes(), settings.mirror_id, signature):
@@ -201,12 +211,12 @@ class LocalMirror:
             problem = f"{disk} holds the file system {found}, which is not the one that the owner has mounted"
             raise ClusterError("bad-disk", f"{problem}. {backing_disk.erase_advice(disk)}")
 
-    def _write_config(self) -> None:
+    def _write_config(self, timeout_s: int) -> None:
         settings = self.settings
         text = settings.device.config_text(
             host=os.uname().nodename,
             secret=settings.secret,
-            timeout_s=settings.timeout_s,
+            timeout_s=timeout_s,
             rate_mb=settings.rate_mb,
             failure_file=self._record.failure_file,
         )
@@ -247,7 +257,8 @@ class LocalMirror:
 
     def _news(self) -> object:
         owner = self.owner
-        return self.view, self.wanted, self._stopping, self.abandoned, owner and (owner, owner.news)
+        owner_news = owner and (owner, owner.news)
+        return self.view, self.wanted, self._wanted_timeout_s, self._stopping, self.abandoned, owner_news
 
     def _wait(self, news: object) -> None:
         """Wait for an event of DRBD, a change of ``news``, or the next poll."""
@@ -281,7 +292,8 @@ class LocalMirror:
                     with contextlib.suppress(ClusterError):  # DRBD refuses while the disk is mounted.
                         self.device.demote()
                 return False
-            return owner.step(state) or self._apply_rate() or self._apply_settings() or self._follow_growth(state)
+            acted = owner.step(state) or self._apply_rate() or self._apply_settings()
+            return acted or self._apply_timeout(state) or self._follow_growth(state)
         if self._stopping:
             return False
         if state is not None and not self.abandoned and self._apply_rate():
@@ -289,7 +301,7 @@ class LocalMirror:
         if state is None or self.abandoned or (state.held and not state.primary) or self.wanted != self.settings:
             self._attach_again()
             return not self._stopping
-        return self._standby_step(state) or self._follow_growth(state)
+        return self._standby_step(state) or self._apply_timeout(state) or self._follow_growth(state)
 
     def _attach_again(self, *, as_blank: bool = False) -> None:
         try:
@@ -304,8 +316,18 @@ class LocalMirror:
         if rate_mb == self.settings.rate_mb:
             return False
         self.settings = replace(self.settings, rate_mb=rate_mb)
-        self._write_config()
+        self._write_config(self._timeout_s)
         self.device.set_rate(rate_mb)
+        return True
+
+    def _apply_timeout(self, state: DrbdState) -> bool:
+        """Apply a changed timeout. The link stays, because the profile auto can change it at any time."""
+        timeout_s = self._wanted_timeout_s
+        if timeout_s == self._timeout_s:
+            return False
+        self._write_config(timeout_s)
+        self.device.set_timeout(timeout_s, has_link=state.link is not Link.OFF)
+        self._timeout_s = timeout_s
         return True
 
     def _apply_settings(self) -> bool:
@@ -315,7 +337,7 @@ class LocalMirror:
             return False
         self.device.disconnect()
         self.settings = wanted
-        self._write_config()
+        self._write_config(self._timeout_s)
         return True
 
     def _standby_step(self, state: DrbdState) -> bool:

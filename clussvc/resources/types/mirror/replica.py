@@ -33,6 +33,7 @@ class MirrorReplica(ResourceType):
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name=MIRROR_REPLICA,
+        version=2,
         description="The local disk of a Mirrored Disk on each of two nodes (DRBD). It runs in a parallel group.",
         private=(
             PropertyInfo(name="Disks", kind="M", required=True, doc="NODE=DEVICE for each of the two nodes."),
@@ -67,8 +68,9 @@ class MirrorReplica(ResourceType):
                 kind="D",
                 default=3,
                 minimum=1,
-                maximum=30,
-                doc="Seconds without an answer on the replication link until the owner continues alone.",
+                maximum=drbd.TIMEOUT_S_MAX,
+                doc="Seconds without an answer on the replication link until the owner continues alone. Unless it is"
+                " set, it grows to outlast the pause that the timing profile tolerates.",
                 unit="s",
             ),
             PropertyInfo(
@@ -129,7 +131,7 @@ class MirrorReplica(ResourceType):
             raise ClusterError("bad-disk", f"{wanted.device.disk} cannot be used: {error_text(error)}") from error
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Apply another disk, address, secret, timeout or rate. All but the rate interrupt the link."""
+        """Apply another disk, address, secret, timeout or rate. The first three interrupt the link."""
         if self._mirror is None or self.info.needing_restart(changed):
             return False
         self.check_again()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import math
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -10,8 +11,9 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.waits import Waits
 from clussvc.resources.types.mirror.values import by_node
-from clussvc.system.storage.drbd import Device
+from clussvc.system.storage.drbd import TIMEOUT_S_MAX, Device
 
 DISK_PATH: Final = re.compile(r"/dev/[\w/.:+=@#-]+", re.ASCII)
 """Values go into DRBD's configuration file and from there into commands, so they are limited to plain characters."""
@@ -48,8 +50,14 @@ class Settings:
     """The case-folded name of the other node."""
     mirror_id: str
     secret: str = field(repr=False)
-    timeout_s: int
+    timeout_s: int = field(compare=False)
+    """``PeerTimeout``, or its declared default. Settings that differ only here need no new connection."""
     rate_mb: int
+
+    def timeout_outlasting_s(self, waits: Waits) -> int:
+        """Return the timeout, raised to outlast a tolerated pause of the peer as far as DRBD allows."""
+        needed_s = math.ceil(waits.replica_ms / 1000)
+        return min(max(self.timeout_s, needed_s), TIMEOUT_S_MAX)
 
     @classmethod
     def of(cls, values: Mapping[str, PropertyValue], node: str, version: int) -> Settings:
