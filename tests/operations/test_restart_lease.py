@@ -36,6 +36,6 @@ def test_the_lease_follows_the_present_lease_of_auto():
 
 
 @pytest.mark.parametrize("profile", ["lan", "auto"])
-@pytest.mark.parametrize(("probe_ms", "lease_ms"), [(500, 6_000), (4_000, 17_000), (19_000, 60_000)])
+@pytest.mark.parametrize(("probe_ms", "lease_ms"), [(500, 6_000), (4_000, 13_000), (20_000, 60_000)])
 def test_a_node_that_starts_programs_slowly_gets_a_longer_lease(profile, probe_ms, lease_ms):
     assert lease_during_restart_ms(FixedProfile(profile), probe_ms=probe_ms) == lease_ms

@@ -119,7 +119,8 @@ def test_a_killed_restart_command_leaves_the_timing_as_it_was(cluster):
         with subprocess.Popen(words, stdout=subprocess.DEVNULL) as command:
             eventually(lambda: profile() != LONG_LEASE, "the lease is lengthened")
             command.kill()
-        eventually(lambda: client.send(api.operation.list())[-1]["ended"], "the operation ends")
+        # The operation lasts for two of the long leases, which grow with the machine's load.
+        eventually(lambda: client.send(api.operation.list())[-1]["ended"], "the operation ends", timeout_s=150)
 
         assert command.returncode == -signal.SIGKILL
         assert (client.send(api.operation.list())[-1]["status"], profile()) == ("succeeded", LONG_LEASE)

@@ -26,7 +26,7 @@ USUAL_LEASE_MS: Final = 6_000
 """The shortest lease with which a node restarts in place."""
 START_MS: Final = 5_000
 """The least time that the new process gets for its start."""
-START_PER_PROBE: Final = 4
+START_PER_PROBE: Final = 3
 """It gets this many times what the trial start of the installed program took, which grows with the machine's load."""
 LEASE_USED_MS: Final = 700
 """How much of the lease may have passed when the restart begins."""
