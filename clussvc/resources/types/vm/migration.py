@@ -53,6 +53,11 @@ class QemuMigration:
         self._directory = private_run_directory(resource)
         self._key_file = self._directory / "keys.psk"
 
+    @property
+    def _peer_timeout_ms(self) -> int:
+        """How long the destination may be silent."""
+        return self._resource.waits.outlasting_ms(HANDSHAKE_TIMEOUT_MS)
+
     def listen(self, epoch: int, address: str, port: int, hardware: str) -> None:
         """Make the receiving QEMU listen, and publish its address and key."""
         key = secrets.token_hex(RANDOM_DIGITS // 2) + hardware
@@ -69,7 +74,7 @@ class QemuMigration:
         """
         try:
             key, address, port = self._resource.wait_until(
-                lambda: self._destination(epoch), limit_ms=HANDSHAKE_TIMEOUT_MS, every_ms=10
+                lambda: self._destination(epoch), limit_ms=self._peer_timeout_ms, every_ms=10
             )
         except ClusterError as error:
             raise ClusterError(
@@ -97,8 +102,8 @@ class QemuMigration:
 
         If QEMU opened the connection itself, it and the guest could hang for as long as the destination does.
         """
-        with socket.create_connection((address, port), HANDSHAKE_TIMEOUT_MS / 1000) as connection:
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, HANDSHAKE_TIMEOUT_MS)
+        with socket.create_connection((address, port), self._peer_timeout_ms / 1000) as connection:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, self._peer_timeout_ms)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             qmp_command(self._directory, "getfd", connection.fileno(), fdname="way")
             connection.setblocking(False)
