@@ -33,6 +33,7 @@ from clussvc.groups.owner.deleted import predecessor
 from clussvc.groups.pacing.rules import is_in_paced_move
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
+from clussvc.groups.reporting.turns import awaited_turn
 from clussvc.groups.reporting.waits import is_blocked, is_unplaceable, stranded_reason, wait_of
 from clussvc.groups.resources.restart_policy import RESTART_BACKOFF_MS
 from clussvc.groups.switchover import stalled_comparison
@@ -140,7 +141,8 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         reason = _report(config, failed[0], detail_of(failed[0], view), f"Group '{group.name}' is not online{others}.")
     elif status.moving:
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
-        reason = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
+        doing = "waiting to move" if awaited_turn(config, group) else "moving"
+        reason = f"Group '{group.name}' is still {doing}{target} ({status.because or 'waiting for its owner'})."
     else:
         # This names no state, because commands print it below a table with a later one.
         doing = "stopping" if operation is Operation.GROUP_OFFLINE else "starting"
@@ -351,7 +353,8 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
 
 
 def _of_drain(config: Config, node: Node, reason: str) -> Progress:
-    moving = (group for group in config.groups.values() if group.owner == node.id and group.move is not None)
+    owned = (group for group in config.groups.values() if group.owner == node.id)
+    moving = (group for group in owned if group.move or group.postponed_move)
     leaving = [group for group in moving if not is_unplaceable(config, group)]
     if not leaving:
         return Progress(stage=Stage.DONE, why=reason)
@@ -385,8 +388,8 @@ def of_resume(config: Config, view: LiveView, name: str, node: Node | None, now_
 
 def _is_returning(config: Config, group: Group, node: Node) -> bool:
     """Return whether the group is on its way to the node, or is starting there after a drain or a failback."""
-    if group.move is not None:
-        is_expected = node.id in (group.move.to, group.owner) or group.id in node.drained
+    if move := group.move or group.postponed_move:
+        is_expected = node.id in (move.to, group.owner) or group.id in node.drained
         return is_expected and not is_blocked(config, group) and not _stop_failure(config, group)
     return group.owner == node.id and is_in_paced_move(config, group) and not is_blocked(config, group)
 

@@ -608,6 +608,18 @@ def group_is_moving(group: str, to: str) -> Report:
     )
 
 
+def group_awaits_turn(group: str, to: str, because: str) -> Report:
+    """The group has a planned move, and keeps serving until its turn."""
+    return Report.of(
+        "group-moving",
+        Win32.GROUP_MOVING,
+        "Group {group!r} is waiting for its turn to move{to} ({because}); try again after that move.",
+        group=group,
+        to=to,
+        because=because,
+    )
+
+
 def not_online(resource: str, state: str) -> Report:
     """The operation requires the resource to be online."""
     return Report.of(

@@ -98,7 +98,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         *("recovery_time_ms", "failover_order", "failover_follows", "priority", "uses", "strict_anti_affinity"),
         *("firm_dependencies", "firm_local_dependencies", "soft_dependencies", "soft_local_dependencies"),
         *("node_conditions", "preferred_site", "site_failover", "secret_properties"),
-        *("awaits_fence", "overlap"),
+        *("awaits_fence", "overlap", "postponed_move"),
         *("network_failovers", "tenure", "awaits_owner", "start_ms"),
         *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
         *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms", "autonomous"),

@@ -110,7 +110,7 @@ CONFIGURATION: Final = {
     ),
     "fence-device-not-found": "There is no such fence device.",
     "group-in-use": "The group is online or still has instances. Take it offline, and wait until it has stopped.",
-    "group-moving": "The group is already moving. Wait until the move has finished.",
+    "group-moving": "The group is moving, or is waiting for its turn to move. Wait until the move has finished.",
     "group-not-empty": "The group still has resources. Delete or move them first.",
     "group-not-found": "There is no such group.",
     "instance-exists": "The node already runs an instance of the parallel group. Choose another node.",

@@ -244,7 +244,14 @@ class OwnedGroups:
         if config is None:
             return []
         suspensions = (
-            begin_suspension(config, config.groups[group], sequencer.locals, cause=cause, now_ms=now_ms)
+            begin_suspension(
+                config,
+                config.groups[group],
+                sequencer.locals,
+                cause=cause,
+                now_ms=now_ms,
+                awaits_turn=group in self._moves,
+            )
             for group, sequencer in self._table.sequencers.items()
             if group in self._table.owned and not self._table.owned[group].autonomous
         )

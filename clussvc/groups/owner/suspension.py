@@ -105,7 +105,13 @@ class Suspension:
 
 
 def begin_suspension(
-    config: Config, group: Group, locals_: Mapping[ResourceId, LocalResource], *, cause: str, now_ms: int
+    config: Config,
+    group: Group,
+    locals_: Mapping[ResourceId, LocalResource],
+    *,
+    cause: str,
+    now_ms: int,
+    awaits_turn: bool = False,
 ) -> Suspension | None:
     """Return the suspension of an owned group, or None if none of its resources is running."""
     running = {resource: local for resource, local in locals_.items() if not local.stopped}
@@ -121,7 +127,7 @@ def begin_suspension(
     limit_ms, obstacle = suspension_limit_ms(config, group), ""
     if not limit_ms:
         obstacle = "its SuspendTimeout is 0"
-    elif group.move is not None:
+    elif group.move is not None and not awaits_turn:
         obstacle = "it was moving to another node"
     elif len(held) < len(running) or any(each.state is not ResourceState.ONLINE for each in running.values()):
         obstacle = "one of its resources was starting, stopping or had just failed"

@@ -10,9 +10,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.config import Config
-from clussvc.model.facts.groups.constraints import DependentCannotRun, MakesRoom
 from clussvc.model.levels import PACING_LEVEL
-from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import PACED_CAUSES, MoveCause, ResourceState
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.state.checks.eligibility import check_can_own
@@ -21,13 +20,12 @@ from clussvc.state.constraints.capacity import Usage
 from clussvc.state.constraints.conditions import unmet_condition
 from clussvc.state.constraints.dependencies import (
     Kind,
-    all_firm_providers,
     dependents,
     instances_or_self,
     is_wanted,
     providers,
 )
-from clussvc.state.resources.alternatives import without_spares
+from clussvc.state.constraints.paced_moves import has_paced_move, is_paced, is_serving
 
 MOVE_LIMIT: Final = "MoveLimit"
 AUTOMATIC_LIMIT: Final = 2
@@ -47,35 +45,6 @@ def is_pacing(config: Config) -> bool:
     its wait would be recorded as an outage.
     """
     return config.level >= PACING_LEVEL and move_limit(config) != 0 and not is_shutting_down(config)
-
-
-def is_serving(config: Config, group: Group) -> bool:
-    """Return whether the group is online, and its owner has nothing to start or to stop apart from the move."""
-    if group.owned is None or group.waiting or group.halted or group.failover is not None:
-        return False
-    resources = without_spares(config.resources_of(group.id))
-    for resource in resources:
-        wanted_state = ResourceState.ONLINE if resource.persistent_state else ResourceState.OFFLINE
-        if resource.state is not wanted_state or resource.restarting:
-            return False
-    return any(resource.persistent_state for resource in resources)
-
-
-def has_paced_move(config: Config, group: Group) -> bool:
-    """Return whether the group's move is of a kind that is paced, or only follows such a move of a firm provider."""
-    if group.move is None or group.autonomous:
-        return False
-    if group.move.cause is not MoveCause.DEPENDENCY or group.move.to is not None:
-        return _is_paced(group.move)
-    below = all_firm_providers(config, group)
-    return any(_is_paced(instance.move) for provider in below for instance in instances_or_self(config, provider))
-
-
-def _is_paced(move: Move | None) -> bool:
-    if move is None or move.cause not in PACED_CAUSES:
-        return False
-    # These moves let a group run that is down.
-    return not isinstance(move.because, DependentCannotRun | MakesRoom)
 
 
 def can_wait(config: Config, group: Group) -> bool:
@@ -130,7 +99,7 @@ def _relies_on(config: Config, dependent: Group, provider: Group, kind: Kind) ->
         return True
     if kind.local and provider.owner != dependent.owner:
         return False
-    is_stopping = provider.move is not None and provider.move.to is None and _is_paced(provider.move)
+    is_stopping = provider.move is not None and provider.move.to is None and is_paced(provider.move)
     if kind.local and not (is_stopping and is_serving(config, provider)):
         return True
     # An instance that stops outlasts its dependents by itself, and they start beside another one.

@@ -77,6 +77,7 @@ from clussvc.state.apply.resources import online_resource
 from clussvc.state.constraints.availability import Availability
 from clussvc.state.constraints.capacity import demand, needs_permission
 from clussvc.state.constraints.dependencies import is_wanted, named
+from clussvc.state.constraints.paced_moves import with_move_restored
 from clussvc.state.nodes.connectivity import no_problems_reported
 from clussvc.state.paths.implied import (
     members_with_implied,
@@ -237,6 +238,7 @@ def _assign(draft: Draft, group: Group) -> None:
         or _previous_owner(draft, group)
         or _blocked_by_maintenance(draft, group)
         or _blocked_by_delay(draft, group)
+        or _postponed_target(draft, group)
         or _by_placement_rules(draft, group)
     )
     if choice.node is None:
@@ -299,6 +301,13 @@ def _requested_target(draft: Draft, group: Group) -> Choice | None:
     return replace(there, because=move.because) if there.displaced else None
 
 
+def _postponed_target(draft: Draft, group: Group) -> Choice | None:
+    """Return the target of the move for which the group was waiting when it lost its owner."""
+    if group.postponed_move is None:
+        return None
+    return _requested_target(draft, with_move_restored(draft.config, group))
+
+
 def _previous_owner(draft: Draft, group: Group) -> Choice | None:
     """Return the last owner if the group was released only because that node was unavailable. This minimizes moves."""
     sent_away = group.move is not None and group.move.cause not in _RETURNING
@@ -331,7 +340,7 @@ def _blocked_by_maintenance(draft: Draft, group: Group) -> Choice | None:
     """Keep a group in maintenance mode unassigned until its last owner is back, unless the group was moved or that node
     was stopped.
     """
-    sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
+    sent = bool(group.move or group.postponed_move) or group.released_cause is MoveCause.NODE_STOPPING
     reason = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
     return Choice(node=None, because=reason) if reason else None
 

@@ -148,7 +148,7 @@ def detail_of(resource: Resource, view: LiveView) -> str:
 
 
 def _leaving(group: Group) -> bool:
-    return group.move is not None or group.failover is not None or group.released
+    return bool(group.move or group.postponed_move or group.failover) or group.released
 
 
 def _moving(config: Config, instance: Group) -> bool:

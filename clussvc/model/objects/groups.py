@@ -161,6 +161,8 @@ class Group:
     """The wall-clock time at which ``wait`` began."""
     may_resume: bool = False
     """Its last owner may hold it suspended. Set only for groups that have providers or dependents."""
+    postponed_move: Move | None = None
+    """The paced move for which it was waiting when its owner lost the lease. It is pending again after the resume."""
     dependency_moves: tuple[int, ...] = ()
     """The wall-clock times at which it last changed its node to follow a provider or a node condition."""
     secret_properties: tuple[str, ...] = ()

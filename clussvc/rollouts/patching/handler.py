@@ -225,7 +225,7 @@ class PatchHandler(Handler):
         config = self.config
         due = failures.failing_back(config, self.node(name), wall_ms(), wait_s * 1_000)
         named = (group for group in map(config.group_named, groups or ()) if group and is_wanted(config, group))
-        moving = (group for group in named if group.move is not None or group.owned is None)
+        moving = (group for group in named if group.move or group.postponed_move or group.owned is None)
         return [*dict.fromkeys(group.name for group in (*due, *moving))]
 
     @makes(api.patch.hand_over)

@@ -22,7 +22,14 @@ from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.states import MoveCause, ResourceState, StartWait
 from clussvc.state.constraints.availability import Availability, essential_resources, may_be_running, unmet_requirement
 from clussvc.state.constraints.capacity import Usage, demand, needs_permission
-from clussvc.state.constraints.dependencies import KINDS, colocated_dependents, dependents, is_wanted
+from clussvc.state.constraints.dependencies import (
+    KINDS,
+    all_firm_providers,
+    colocated_dependents,
+    dependents,
+    is_wanted,
+)
+from clussvc.state.constraints.paced_moves import restored_moves
 from clussvc.state.instances import with_replica_groups
 from clussvc.state.result import Accepted, Result, event_records, find_group, parent_name, with_groups
 from clussvc.state.updates import (
@@ -98,12 +105,15 @@ def enforce_constraints(before: Config, result: Accepted, update: Update, at_ms:
         config = with_groups(
             config, (replace(each, may_resume=False) for each in config.groups.values() if each.may_resume)
         )
+    changed = _changed_groups(before, config)
     if index_of(config.groups).dependents:
-        changed = _changed_groups(before, config)
         failed = set(_interrupted(before, config, update, changed))
         config = with_groups(config, _ended_suspensions(config, [*changed, *sorted(failed)], failed))
         config = with_groups(config, _ended_manual_placements(config, sorted(failed)))
         suspects = [*changed, *_firm_dependents(config, [*changed, *sorted(failed)])]
+    if restored := _restored_moves(before, config, update, changed):
+        config = with_groups(config, restored)
+        suspects += _firm_dependents(config, (group.id for group in restored))
     if isinstance(update, SetGroupProperties):
         suspects += [update.group, *(each.id for each in config.instances_of(update.group))]
     if before.holds.keys() != config.holds.keys():
@@ -112,6 +122,19 @@ def enforce_constraints(before: Config, result: Accepted, update: Update, at_ms:
         suspects += [each.id for each in config.groups.values() if each.node_conditions]
     config, records = _stop_unsupported(config, suspects, failed, planned=_is_planned(update))
     return result if config is result.config else Accepted(config=config, records=(*result.records, *records))
+
+
+def _restored_moves(before: Config, after: Config, update: Update, changed: list[GroupId]) -> list[Group]:
+    """Return the groups whose postponed moves have waited for this update: for their own resume, or a dependent's."""
+    terminated = []
+    if isinstance(update, ReportSuspensions):
+        reported = (after.groups.get(ended.group) for ended in update.suspensions if ended.terminated_because)
+        terminated = [group.id for group in reported if group is not None and group.owner == update.node]
+    candidates = dict.fromkeys((*changed, *terminated))
+    for group_id in [*candidates]:
+        if group_id in before.groups and before.groups[group_id].may_resume:
+            candidates |= dict.fromkeys(provider.id for provider in all_firm_providers(after, after.groups[group_id]))
+    return [*restored_moves(after, candidates, set(terminated))]
 
 
 def _is_planned(update: Update) -> bool:

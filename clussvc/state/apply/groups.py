@@ -28,7 +28,6 @@ from clussvc.model.reports import (
     Report,
     bad_argument,
     bad_property,
-    group_is_moving,
     group_not_empty,
     limit_reached,
     node_is_paused,
@@ -46,6 +45,7 @@ from clussvc.state.checks.names import check_new_name
 from clussvc.state.checks.prerequisites import check_prerequisites
 from clussvc.state.constraints.availability import Availability, availability
 from clussvc.state.constraints.dependencies import all_firm_providers, instances_or_self
+from clussvc.state.constraints.paced_moves import move_in_the_way, serves_before_move
 from clussvc.state.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -193,7 +193,9 @@ def _check_type_change(config: Config, group: Group, changed: Group) -> Report |
     if group.id == config.default_group:
         return core_group_not_parallel(group.name)
     if group.move is not None or any(each.move is not None for each in config.instances_of(group.id)):
-        return group_type_in_use(group.name, wanted, "it is moving")
+        return group_type_in_use(
+            group.name, wanted, "it is waiting to move" if serves_before_move(config, group) else "it is moving"
+        )
     resources = [*config.resources_of(group.id)]
     resources += [
         instance_resource for resource in resources for instance_resource in resource_instances(config, resource)
@@ -384,7 +386,7 @@ def _check_target_node(config: Config, group: Group, update: OnlineGroup) -> Rep
     """
     if update.to is not None and update.to != group.owned:
         if group.owned is not None and group.move is not None:
-            return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
+            return move_in_the_way(config, group)
         return check_can_own(config, group, update.to)
     if group.owned is None or group.move is not None:
         return None

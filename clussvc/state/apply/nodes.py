@@ -74,6 +74,7 @@ from clussvc.state.apply.suspension import without_waits
 from clussvc.state.checks.constraints import with_valid_limits
 from clussvc.state.constraints.availability import Availability, availability
 from clussvc.state.constraints.dependencies import dependents
+from clussvc.state.constraints.paced_moves import can_postpone_move, serves_before_move, with_move_restored
 from clussvc.state.nodes.fence_levels import fence_levels
 from clussvc.state.nodes.non_voters import check_weight_removal
 from clussvc.state.resources.unprotected_disks import exposed_resources
@@ -141,6 +142,8 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         released = _without_failures_on(released, node)
         ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
         released = with_groups(released, (replace(each, may_resume=False) for each in ended))
+        postponed = (group for group in released.groups.values() if group.postponed_move and group.owner == node.id)
+        released = with_groups(released, [with_move_restored(released, group) for group in postponed])
     released = mark_for_failback(released, admitted)
     message = NodeIsUp(node=node.name)
     return Accepted(
@@ -439,22 +442,29 @@ def _declare_down(
 def _release_all(
     config: Config, node: Node, cause: MoveCause, because: str, at_ms: int, *, silent: bool = False
 ) -> Config:
-    """Release all groups of the node. A pending move to another named node is kept; other pending actions are
-    dropped.
+    """Release all groups of the node. A pending move to another named node is kept or postponed; other pending actions
+    are dropped.
     """
-    released = [
-        replace(
-            group,
-            released=True,
-            released_because=because,
-            released_cause=cause,
-            awaits_owner=silent,
-            may_resume=cause is MoveCause.NODE_DOWN and _may_be_suspended(config, group),
-            failover=None,
-            move=group.move if group.move is not None and group.move.to not in (None, node.id) else None,
+    released = []
+    for group in config.groups_owned_by(node.id):
+        move = group.move if group.move is not None and group.move.to not in (None, node.id) else None
+        is_postponed = cause is MoveCause.NODE_DOWN and can_postpone_move(config, group)
+        # A group that only waits for its turn is suspended like one without a move.
+        is_at_rest = is_postponed or (move is None and serves_before_move(config, group))
+        running = replace(group, move=None) if is_at_rest else group
+        released.append(
+            replace(
+                group,
+                released=True,
+                released_because=because,
+                released_cause=cause,
+                awaits_owner=silent,
+                may_resume=cause is MoveCause.NODE_DOWN and _may_be_suspended(config, running),
+                failover=None,
+                move=None if is_postponed else move,
+                postponed_move=move if is_postponed else group.postponed_move,
+            )
         )
-        for group in config.groups_owned_by(node.id)
-    ]
     return all_offline(with_groups(config, released), [group.id for group in released], at_ms)
 
 

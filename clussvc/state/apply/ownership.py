@@ -25,7 +25,7 @@ from clussvc.model.levels import PACING_LEVEL
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import FailoverRequest, Group, Move, failovers_in_period
 from clussvc.model.records import Record
-from clussvc.model.reports import Report, Severity, group_is_moving, stale
+from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
 from clussvc.model.sites import nodes_preferred_to
 from clussvc.model.states import CONSTRAINT_CAUSES, PACED_CAUSES, MoveCause, ResourceState, StartWait
@@ -34,6 +34,7 @@ from clussvc.state.apply.replicas.data_risks import record_losses, with_checked_
 from clussvc.state.checks.eligibility import check_can_own
 from clussvc.state.constraints.capacity import needs_permission
 from clussvc.state.constraints.dependencies import named
+from clussvc.state.constraints.paced_moves import move_in_the_way
 from clussvc.state.refusals import instance_required
 from clussvc.state.resources.alternatives import without_spares
 from clussvc.state.resources.known_types import find_type
@@ -93,7 +94,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
         return stale(f"group {group.name!r} has no owner, so it is assigned, not moved")
     pending = group.move if group.owned is not None else None
     if pending is not None and not _replaces(pending, update) and not _redirects(config, group, pending, update):
-        return group_is_moving(group.name, f" to {config.node_name(pending.to)}" if pending.to else "")
+        return move_in_the_way(config, group)
     if update.to is not None and update.to == group.owned:
         return Accepted(config=config)
     moving = with_pending_move(group, update.to, update.cause, update.because)
@@ -241,6 +242,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         awaits_fence=False,
         measured_wait_ms=0,
         move=None,
+        postponed_move=group.postponed_move if stays else None,
         failover=None,
         placed_because=update.because,
         homecoming=group.homecoming and stays,

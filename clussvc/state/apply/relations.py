@@ -27,11 +27,11 @@ from clussvc.model.reports import (
     dependency_not_found,
     dependency_not_online,
     dependency_other_group,
-    group_is_moving,
 )
 from clussvc.model.resources.dependency_expression import SETS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.ownership import with_new_tenure, with_pending_move
+from clussvc.state.constraints.paced_moves import move_in_the_way
 from clussvc.state.instances import check_no_instance, resource_instances
 from clussvc.state.refusals import (
     cannot_move_parallel_resource,
@@ -258,7 +258,7 @@ def _check_same_owner(config: Config, resource: Resource, source: Group, target:
             return cannot_move_parallel_resource(resource.name, group.name)
     for group in (source, target):
         if group.owned is not None and group.move is not None:
-            return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
+            return move_in_the_way(config, group)
     if source.owned != target.owned:
         return different_owners(
             resource.name,

@@ -14,10 +14,11 @@ from clussvc.model.facts.groups.events import GroupRestartRequested, ResourceRes
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.reports import Report, group_is_moving, stale
+from clussvc.model.reports import Report, stale
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
 from clussvc.state.checks.prerequisites import check_prerequisites
+from clussvc.state.constraints.paced_moves import move_in_the_way, serves_before_move
 from clussvc.state.refusals import instance_required
 from clussvc.state.result import Accepted, Result, event_records, find_group, find_resource, with_resources
 from clussvc.state.updates import RestartResources
@@ -58,8 +59,10 @@ def _check_running(config: Config, group: Group, wanted: list[Resource], subject
             "{subject} is offline, so there is nothing to restart; bring it online instead.", subject=subject
         )
         return Report(code="not-running", status=Win32.RESOURCE_NOT_ONLINE, message=message)
+    if group.instance_of is None and serves_before_move(config, group):
+        return None  # The mark ends its wait, so it stops now and starts on its target.
     if group.move is not None or group.failover is not None:
-        return group_is_moving(group.name, "")
+        return move_in_the_way(config, group)
     return None
 
 

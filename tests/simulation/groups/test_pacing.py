@@ -12,7 +12,7 @@ from clussvc.diagnostics.status.report import group_row
 from clussvc.groups.pacing import queue, rules
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.rebalance import rebalance
-from clussvc.groups.progress import Stage, of_resume
+from clussvc.groups.progress import Operation, Stage, of_group, of_resume
 from clussvc.groups.reporting.status import group_summary
 from clussvc.model.facts.groups.waits import AwaitsTurn
 from clussvc.model.states import MoveCause
@@ -83,7 +83,7 @@ class Cluster:
         return self.world.now_ms - began_ms
 
     def is_settled(self):
-        moves = any(group.move for group in self.world.config.groups.values())
+        moves = any(group.move or group.postponed_move for group in self.world.config.groups.values())
         return not moves and all(map(self.where, self.groups))
 
     def settle(self, limit_ms=60_000):
@@ -409,6 +409,103 @@ def test_the_waiting_groups_of_a_crashed_node_fail_over_together(world):
     cluster.watch(lambda: all(cluster.where(f"g0{number}") for number in range(1, 8)), limit_ms=3_000)
 
 
+def cut_off_in_a_drain(cluster):
+    """Drain n2, and cut it off until it is declared down. Return the moves that were waiting."""
+    world = cluster.world
+    for name in cluster.groups:
+        cluster.set(name, FailoverDelay=5)
+    cluster.drain()
+    world.run_for(1_000)
+    moves = recorded_moves(cluster)
+    world.partition({"n2"}, {"n1", "n3"})
+    world.run_until(lambda: not cluster.node("n2").up)
+    return moves
+
+
+def recorded_moves(cluster):
+    return {group.name: group.move.to for group in cluster.world.config.groups.values() if group.move}
+
+
+@pytest.mark.parametrize("has_dependent", [False, True])
+def test_waiting_groups_resume_after_a_short_loss_of_the_lease_and_wait_again(world, has_dependent):
+    cluster = queued(world)
+    cluster.slow_down()
+    if has_dependent:
+        cluster.add("web", on="n2", FirmLocalDependencies=("g03",))
+    moves = cut_off_in_a_drain(cluster)
+    waiting = [name for name in cluster.groups if name != "g00"]
+    view = world.node("n2").core.view(world.clock_of(world.node("n2")))
+    assert {cluster.groups[name] for name in waiting} <= view.suspended.keys()
+    assert all(group_summary(world.config, world.config.groups[cluster.groups[name]]).moving for name in waiting)
+
+    world.heal()
+
+    world.run_for(3_000)
+    assert len(cluster.serving_on("n2")) == len(waiting) - 1  # A start would take far longer. One has had its turn.
+    world.behaviour.own_start_ms.clear()
+    cluster.settle()
+    assert not cluster.serving_on("n2")
+    assert all(cluster.node(cluster.where(name)).id == moves[name] for name in ("g01", "g02", "g03"))
+    world.outages.check()
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_waiting_groups_that_cannot_resume_start_on_their_targets(world, is_restarted):
+    cluster = queued(world)
+    moves = cut_off_in_a_drain(cluster)
+    world.crash("n2")
+    world.heal()
+    if is_restarted:
+        world.start("n2")
+
+    cluster.watch(lambda: all(map(cluster.where, ("g01", "g02", "g03"))))
+
+    assert all(cluster.node(cluster.where(name)).id == moves[name] for name in ("g01", "g02", "g03"))
+    assert not any(group.postponed_move for group in world.config.groups.values())
+
+
+def test_a_waiting_group_is_restarted_on_its_target(world):
+    cluster = queued(world)
+    cluster.drain()
+    world.run_for(1_000)
+
+    cluster.do(updates.RestartResources(group=cluster.groups["g03"]))
+
+    cluster.watch(lambda: cluster.where("g03") in ("n1", "n3"), limit_ms=400)
+    assert cluster.serving_on("n2") == ["g01", "g02"]
+    assert not world.config.resources[world.resource("g03 app")].restarting
+
+
+def test_a_waiting_group_can_be_deleted(world):
+    cluster = queued(world)
+    cluster.drain()
+    world.run_for(1_000)
+    deletions = (
+        updates.DeleteResource(resource=world.resource("g02 app")),
+        updates.DeleteGroup(group=cluster.groups.pop("g02")),
+    )
+
+    cluster.do(updates.Batch(updates=deletions))
+
+    cluster.watch(lambda: not world.config.deleted, limit_ms=400)
+    cluster.settle()
+    assert not world.config.kills
+
+
+def test_refusals_and_waits_name_the_turn(world):
+    cluster = queued(world)
+    cluster.drain()
+    world.run_for(1_000)
+    group = world.config.groups[cluster.groups["g03"]]
+    view = world.node("n1").core.view(world.clock_of(world.node("n1")))
+
+    refusal = world.do(updates.MoveResource(resource=world.resource("g03 app"), group=cluster.groups["g02"]))
+
+    assert refusal.code == "group-moving"
+    assert "waiting for its turn" in refusal.message
+    assert "waiting to move" in of_group(world.config, view, group, Operation.GROUP_ONLINE).why
+
+
 def test_a_drain_continues_after_the_loss_of_the_coordinator_and_of_a_target(world):
     cluster = queued(world, 8)
     cluster.add("web", on="n2", FirmLocalDependencies=("g07",))
@@ -531,7 +628,14 @@ def disturb(cluster, rng):
     world = cluster.world
     node = cluster.node(rng.choice(("n1", "n2", "n3")))
     name = rng.choice([*cluster.groups])
-    match rng.choice(("drain", "drain", "resume", "resume", "stop", "crash", "fail", "move")):
+    match rng.choice(("drain", "drain", "resume", "resume", "stop", "crash", "fail", "move", "cut", "cut", "restart")):
+        case "cut":
+            world.partition({node.name}, {"n1", "n2", "n3"} - {node.name})
+            world.run_for(rng.choice((600, 1_500)))
+            world.heal()
+            world.run_until(lambda: all(member.up for member in world.config.nodes.values()))
+        case "restart":
+            world.do(updates.RestartResources(group=cluster.groups[name]))
         case "drain":
             world.do(drain.drain(world.config, node).update)
         case "resume":
@@ -555,6 +659,8 @@ def test_random_work_and_faults_leave_no_group_waiting(seed):
         add_random_dependencies(cluster, rng)
         if seed % 2:
             cluster.set_limit(1)
+        for name in rng.sample([*cluster.groups], 5):
+            cluster.set(name, FailoverDelay=3)
         for _ in range(10):
             disturb(cluster, rng)
             world.run_for(rng.choice((10, 50, 150, 400)))
