@@ -128,11 +128,10 @@ class Properties:
         if names:
             rows = [self._row_named(rows, name) for name in names]
         if len(names) == 1:
+            if rows[0].get("is_default"):
+                self._session.note(f"{rows[0]['name']} is not set. {rows[0]['doc']}")
             return Screen(text=layout.cell(rows[0]["text"]), data=rows)
-        shown = [
-            (row["name"], "private" if row["private"] else "read-only" if row["read_only"] else "common", row["text"])
-            for row in rows
-        ]
+        shown = [(row["name"], _kind_of(row), row["text"]) for row in rows]
         return Screen(
             text="\n".join(layout.table(("PROPERTY", "KIND", "VALUE"), shown, self._session.paint)), data=rows
         )
@@ -141,9 +140,26 @@ class Properties:
         """Return the property that ``set`` would change, or else the read-only one."""
         found = [row for row in rows if row["name"].casefold() == name.casefold()]
         if not found:
+            if default := self._default_row(name):
+                return default
             message = f"{name!r} is not set on {self._subject}; it has: {', '.join(row['name'] for row in rows)}."
             raise CommandFailed(Win32.INVALID_PARAMETER, message, "property-not-found")
         return min(found, key=lambda row: row["read_only"])
+
+    def _default_row(self, name: str) -> dict[str, Any] | None:
+        """Describe what applies while a setting or a declared property is not set. Return None for any other name."""
+        from clussvc.model.properties.settings import find_setting
+
+        row = {"private": True, "read_only": False, "is_default": True, "value": None, "text": ""}
+        if setting := find_setting(self._kind, name):
+            row |= {"name": setting.name, "doc": setting.doc}
+            if setting.default is not None:
+                return row | {"value": setting.default, "text": _text(setting.default, setting.quantity)}
+            return row | {"text": "automatic" if setting.is_automatic else ""}
+        for declared in _declarations(self._session, self._type()) if self._kind == "resource" else ():
+            if declared["name"].casefold() == name.casefold():
+                return row | {"name": declared["name"], "doc": declared["doc"]}
+        return None
 
     def set(self, settings: Sequence[Assigned], secret_files: Sequence[str] = (), secret: Sequence[str] = ()) -> Screen:
         """Set properties in one atomic change."""
@@ -249,6 +265,12 @@ class Properties:
 
     def _type(self) -> str:
         return str(self._session.call(api.resource.status(*self._name))[0]["type"])
+
+
+def _kind_of(row: Mapping[str, Any]) -> str:
+    if row.get("is_default"):
+        return "default"
+    return "private" if row["private"] else "read-only" if row["read_only"] else "common"
 
 
 def _common_quantities() -> Mapping[str, units.Quantity]:

@@ -34,6 +34,8 @@ class Setting(NamedTuple):
     """The description in the console, if it differs from ``doc``."""
     default: int | str | None = None
     """What applies while it is not set."""
+    is_automatic: bool = False
+    """While it is not set, the product chooses what applies, as ``doc`` describes."""
     minimum: int = 0
     maximum: int = 0
     """The range of the syntax ``number``."""
@@ -117,6 +119,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
         ),
         Setting(
             name="NotifyMailSecurity",
+            is_automatic=True,
             syntax="mail-security",
             choices=(("", "not set"), ("starttls", "STARTTLS"), ("tls", "TLS"), ("none", "none")),
             doc="starttls, tls or none. If unset: tls on port 465, otherwise starttls with NotifyMailUser and none "
@@ -137,6 +140,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
         ),
         Setting(
             name="NotifyMailFrom",
+            is_automatic=True,
             syntax="sender",
             doc="The sender of mail. If unset: clussvc@ and the node's host name.",
             form_help="The sender. The default is clussvc@ and the node's host name.",
@@ -145,6 +149,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
     "Console and metrics": (
         Setting(
             name="ConsolePort",
+            is_automatic=True,
             syntax="number",
             maximum=_PORT_MAX,
             doc="The port on which every node always serves the console; unset: on demand; 0: never.",
@@ -188,6 +193,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
         ),
         Setting(
             name="MoveLimit",
+            is_automatic=True,
             syntax="number",
             maximum=1_000,
             doc="How many groups a drain, resume, node stop, rebalance, failback or patch run moves at a time; 0: all. "
@@ -222,6 +228,7 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
         ),
         Setting(
             name="EventLog",
+            is_automatic=True,
             syntax="system-logs",
             doc="The system logs that receive all events: journald, syslog or none. If unset: journald under systemd.",
             form_help="The system logs that receive all events: journald, syslog, both with a comma, or none.",
@@ -246,6 +253,7 @@ def _patch_timeout(name: str, attribute: str, default: str, *, label: str, doc: 
 PATCH_RUN: Final = (
     Setting(
         name="PatchCommand",
+        is_automatic=True,
         syntax="shell-command",
         attribute="command",
         label="Update command",
