@@ -143,7 +143,7 @@ def test_every_code_has_a_meaning_and_every_meaning_a_code():
 
 def test_each_code_has_one_sentence_for_each_kind():
     entries = [entry for entry in all_entries() if entry.name]
-    counts = Counter((entry.kind, entry.name) for entry in entries)
+    counts = Counter((entry.kind, entry.name, entry.number) for entry in entries)
 
     assert [entry for entry, count in counts.items() if count > 1] == []
     assert [entry.name for entry in entries if not entry.meaning.endswith(".")] == []

@@ -199,3 +199,21 @@ NUMBERS: Final = {
     "node.quarantined": 1672,
 }
 """The event numbers of MSCS. An event may have its number only for some of its causes."""
+
+OTHER_NUMBERS: Final = {"call-timed-out": 1232, "call-still-hung": 1233, "witness.refused": 1559}
+"""The event numbers of MSCS that appear with a fact or a log line, and not in the event history."""
+
+NLB_NUMBERS: Final = {
+    5: ("nlb.started", "A host has started to take part in load balancing."),
+    6: ("nlb.stopped", "A host has stopped, at once or after draining its connections."),
+    17: ("nlb.misconfigured", "Two hosts have the same host id. Give one of them another priority."),
+    18: ("nlb.partition", "Hosts that had converged apart from each other are in contact again."),
+    20: ("nlb.misconfigured", "Two hosts have the same handling priority in a port rule."),
+    28: ("nlb.converged", "The hosts have converged, and this one is not the default host."),
+    29: ("nlb.converged", "The hosts have converged, and this one is the default host."),
+    36: ("nlb.reloaded", "A host has reloaded its settings."),
+    44: ("nlb.draining", "A host has begun to drain its connections."),
+    45: ("nlb.draining.interrupted", "A command has interrupted the drain of a host."),
+    67: ("nlb.misconfigured", "The settings of two hosts differ, or the affinity team of a host is inactive."),
+}
+"""The event numbers of Microsoft NLB in the log of a load-balancing host, each with its fact and meaning."""

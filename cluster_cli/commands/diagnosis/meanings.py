@@ -41,6 +41,8 @@ class Entry(NamedTuple):
         """Return whether the user's pattern selects the entry. A warning's key may be given with its subject."""
         name = code_in(pattern).partition(" ")[0] if self.kind == "warning" else pattern
         is_number = self.number is not None and pattern == str(self.number)
+        if self.kind == "cluster.exe status" and self.number:
+            is_number = is_number or pattern == str(self.number & 0xFF)  # A shell shows only the low byte.
         return fnmatchcase(self.name, name) or ("*" in self.name and fnmatchcase(name, self.name)) or is_number
 
     def cells(self) -> tuple[str, ...]:
@@ -53,16 +55,20 @@ def all_entries() -> Iterator[Entry]:
     """Yield the entries of every kind."""
     for kind, table in _TABLES.items():
         for code, meaning in _by_code(table):
-            yield Entry(kind, code, None, meaning)
+            yield Entry(kind, code, event_names.OTHER_NUMBERS.get(code), meaning)
     facts = {entry.name: entry for entry in fact_entries()}
     for name, meaning in _by_code(event_names.ALL):
         fact = facts.pop(name, None)
         yield Entry("event", name, event_names.NUMBERS.get(name), meaning, fact.fields if fact else ())
     yield from facts.values()
+    for number, (name, meaning) in event_names.NLB_NUMBERS.items():
+        yield Entry("load-balancing event", name, number, meaning)
     for exit_code, meaning in exit_codes.MEANINGS.items():
         yield Entry("exit code", "", exit_code.value, meaning)
-    for status, meaning in exit_codes.STATUS_MEANINGS.items():
+    for status, meaning in sorted((exit_codes.STATUS_MEANINGS | exit_codes.RARE_STATUS_MEANINGS).items()):
         yield Entry("cluster.exe status", "", status, meaning)
+    for status, meaning in exit_codes.NLB_STATUS_MEANINGS.items():
+        yield Entry("nlb status", "", status, meaning)
 
 
 def fact_entries() -> list[Entry]:
@@ -76,7 +82,7 @@ def fact_entries() -> list[Entry]:
 
 def _fact_entry(fact: type[Fact]) -> Entry:
     meaning = (fact.__doc__ or "").partition("\n")[0].replace("``", "'")
-    return Entry("fact", fact.code, None, meaning, tuple(sorted(fact.field_names)))
+    return Entry("fact", fact.code, event_names.OTHER_NUMBERS.get(fact.code), meaning, tuple(sorted(fact.field_names)))
 
 
 def _by_code(table: Mapping[str, str]) -> Iterator[tuple[str, str]]:

@@ -31,7 +31,9 @@ def lookup(*words: str) -> Result:
         ("mariadb-cloned", [("fact", "mariadb-cloned")]),
         ("1069", [("event", "resource.failed")]),
         ("group.wanted_*line", [("event", "group.wanted_online"), ("event", "group.wanted_offline")]),
-        ("5", [("exit code", ""), ("cluster.exe status", "")]),
+        ("5", [("load-balancing event", "nlb.started"), ("exit code", ""), ("cluster.exe status", "")]),
+        ("1232", [("fact", "call-timed-out")]),
+        ("229", [("cluster.exe status", "")]),
     ],
 )
 def test_entries_are_found_by_name_number_or_pattern(pattern, expected):

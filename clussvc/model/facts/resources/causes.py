@@ -147,6 +147,16 @@ class CallTimedOut(Fact, code="call-timed-out"):
         return f"{self.call} did not return within its limit of {self.limit_ms} ms (event 1232)"
 
 
+class CallStillHung(Fact, code="call-still-hung"):
+    """A request was refused, because an earlier call of the resource has timed out and has not returned since."""
+
+    def wording(self) -> str:
+        return (
+            "the request was refused because an earlier call of the resource has not returned (event 1233);"
+            " it is accepted again when the call returns"
+        )
+
+
 class CheckTimedOut(Fact):
     """A check that got no answer in time, which suggests that the checked program hangs."""
 
