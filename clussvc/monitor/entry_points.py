@@ -234,7 +234,7 @@ class EntryPoints:
         self._kill(slot)
         self.undo_record(slot)
         if instance is not None and self._runs(slot, instance):
-            raise ClusterError(STILL_RUNNING, "the service is still running after it was stopped")
+            raise ClusterError(STILL_RUNNING, "the service kept running after its stop")
         self._record_stop(slot)
         self._checkpoints.save_last(slot)
 

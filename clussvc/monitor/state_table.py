@@ -10,8 +10,8 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final
 
-from clussvc.model.errors import ProgramCrashed
-from clussvc.model.facts.resources.causes import CallTimedOut
+from clussvc.model.errors import ClusterError, ProgramCrashed
+from clussvc.model.facts.resources.causes import CallStillHung, CallTimedOut
 from clussvc.model.facts.resources.details import ResumeFailed, StartFailed, StopFailed
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -22,6 +22,7 @@ from clussvc.model.monitor_messages import (
     ResourceReported,
 )
 from clussvc.model.resources.failures import IGNORED_FAILURE
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.monitor.calls.interrupted_start import stop_during_start
 from clussvc.monitor.calls.pool import Call, CallKind, CallOutcome, CallPool
@@ -177,7 +178,9 @@ class StateTable:
         if slot.state is not ResourceState.OFFLINE_PENDING:
             return
         if isinstance(outcome, Exception):
-            slot.handle.report_kill(f"its stop failed: {describe_error(outcome)}")
+            reason = f"its stop failed: {describe_error(outcome)}"
+            has_timed_out = isinstance(outcome, ClusterError) and outcome.code == "command-stuck"
+            slot.handle.report_kill(with_time_advice(reason) if has_timed_out else reason)
             self.terminate(
                 slot, ResourceState.OFFLINE, f"offline failed, so it was terminated: {describe_error(outcome)}"
             )
@@ -358,11 +361,7 @@ class StateTable:
         """Refuse a request because the resource is in hang mode."""
         slot.queued = None
         slot.state = ResourceState.FAILED
-        self.report_state(
-            slot,
-            "the request was refused because an earlier call of the resource has not returned (event 1233);"
-            " it is accepted again when the call returns",
-        )
+        self.report_state(slot, CallStillHung())
 
     def _handle_timeout(self, slot: ResourceSlot, call: Call) -> None:
         text = CallTimedOut(call=call.kind.value, limit_ms=call.timeout_ms)
@@ -375,7 +374,9 @@ class StateTable:
         elif call.kind is CallKind.ONLINE and slot.state is ResourceState.ONLINE_PENDING:
             self.terminate(slot, ResourceState.FAILED, StartFailed(failure=text))
         elif slot.state is ResourceState.OFFLINE_PENDING and call.kind in _BEFORE_OFFLINE:
-            slot.handle.report_kill(f"{call.kind.value} did not return within {call.timeout_ms / 1000:g} s")
+            reason = f"{call.kind.value} did not return within {call.timeout_ms / 1000:g} s"
+            # A check or a reload that outlasts the whole timeout hangs, and more time would not help.
+            slot.handle.report_kill(with_time_advice(reason) if call.kind is CallKind.OFFLINE else reason)
             self.terminate(slot, ResourceState.OFFLINE, f"{text}, so it was terminated")
         elif call.kind is CallKind.RESUME and not call.aborted:
             self.terminate(slot, ResourceState.FAILED, ResumeFailed(failure=text))

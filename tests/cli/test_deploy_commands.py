@@ -119,7 +119,7 @@ def test_a_kill_of_the_old_release_is_a_warning(tmp_path):
 
     assert result.exit_code == 0
     assert "Warning: Resource App was killed" in result.stderr
-    assert "raise StopTimeout" in result.stderr
+    assert "Timeout" not in result.stderr  # Only the node knows whether the stop ran out of time.
 
 
 def test_a_deployment_prints_a_warning_of_its_instances_once(tmp_path):

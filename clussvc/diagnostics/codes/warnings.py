@@ -13,7 +13,7 @@ GENERAL: Final = {
     "durability": "A setting of the server voids the protection of acknowledged writes.",
     "data-lost": "Data were lost in a move or a forced start. The warning stays until an administrator clears it.",
     "kept-data": "Replaced data are kept on the node and take up space. Discard what you no longer need.",
-    "killed-in-planned-stop": "The resource did not stop in time, and was killed.",
+    "killed-in-planned-stop": "The resource did not stop cleanly, and was killed.",
     "missing": "The path of a checkpoint does not exist, so it is not saved.",
     "mount-missing": "A file system that the resource needs is not mounted.",
     "move-loses-data": "The node has data that no other node has, so a move needs --force.",

@@ -40,3 +40,8 @@ class Kill:
     message: Text
     objects: tuple[str, ...]
     """The names of the resource, its group and its node. An instance also has the names without its number."""
+
+
+def with_time_advice(reason: str, limit: str = "PendingTimeout") -> str:
+    """Add the remedy to the reason for a kill. Use it only if the stop ran out of the time that ``limit`` sets."""
+    return f"{reason}. If it only needs longer, raise {limit}"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.monitor.calls.pool import Call
 from clussvc.monitor.entry_points import (
     LATE_RETURN_MS,
@@ -44,7 +45,7 @@ def stop_during_start(entry: EntryPoints, slot: ResourceSlot, start: Call) -> No
     elif slot.instance is not None and slot.instance.stop_during_start != "finish":
         _stop_unfinished(slot, slot.instance)
     elif slot.instance is not None and not has_returned:
-        handle.report_kill("its start did not finish in time, and cannot be interrupted cleanly")
+        handle.report_kill(with_time_advice("its start did not finish in time, and cannot be interrupted cleanly"))
 
 
 def _manner(slot: ResourceSlot) -> str:

@@ -32,6 +32,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.resources.server_tls import ServerIdentity
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.model.states import StateChangeReason
 from clussvc.model.waits import Waits
 from clussvc.monitor.calls.health import ServerHealth
@@ -636,7 +637,9 @@ class ResourceHandle:
         arguments.check_duration("grace_ms", grace_ms)
         has_exited = self._processes.terminate(grace_ms)
         if not has_exited and grace_ms and self.stop_began_ms is not None:
-            self.report_kill(f"it was still running after {(monotonic_ms() - self.stop_began_ms) / 1000:.0f} s")
+            reason = f"it had not exited after {(monotonic_ms() - self.stop_began_ms) / 1000:.0f} s"
+            limit = "PendingTimeout" if self.properties.get("StopTimeout") is None else "StopTimeout"
+            self.report_kill(with_time_advice(reason, limit))
         self.kill_processes(limit_ms=5_000)
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:

@@ -50,9 +50,7 @@ def _with_stops(session: Session, screen: Screen) -> Screen:
         else:
             session.note(kill["message"])  # It may belong to another administrator's command.
     if own:
-        limits = " or ".join(dict.fromkeys(_stop_limit(session, kill["objects"][0]) for kill in own))
-        remedy = f"Check the service's data and log. If it needs longer, raise {limits}."
-        message = "\n".join([*(kill["message"] for kill in own), remedy])
+        message = "\n".join([*(kill["message"] for kill in own), "Check the service's data and log."])
         if session.tolerates_kills:
             session.print_warning(f"Warning: {message}")
         else:
@@ -61,17 +59,6 @@ def _with_stops(session: Session, screen: Screen) -> Screen:
         message = f"These resources were deleted, but are still stopping: {', '.join(running[:10])}."
         screen = _failed(session, screen, STATUS_PENDING, message)
     return screen
-
-
-def _stop_limit(session: Session, resource: str) -> str:
-    """Return the name of the setting that limits the stop of a resource."""
-    from cluster_cli.commands import properties
-
-    with contextlib.suppress(ClusterError, CommandRefused):  # The resource may have been deleted.
-        type_name = session.call(api.resource.status(resource))[0]["type"]
-        if "stoptimeout" in properties.quantities_of_type(session, type_name):
-            return "StopTimeout"
-    return "PendingTimeout or a unit's TimeoutStopSec"
 
 
 def _subject(session: Session) -> str:

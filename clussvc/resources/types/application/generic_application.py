@@ -10,6 +10,7 @@ import signal
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final
 
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.programs import ENVIRONMENT, LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL
 from clussvc.plugin.sdk.change_checks import command_line_verdicts
@@ -147,7 +148,8 @@ class GenericApplication(ResourceType):
             limit_ms = self._stop_left_ms()
             self._process.send_signal(number)
             if self._process.wait(limit_ms) is None:
-                self.resource.report_kill(f"it was still running {limit_ms / 1000:.0f} s after {number.name}")
+                reason = f"it had not exited {limit_ms / 1000:.0f} s after {number.name}"
+                self.resource.report_kill(with_time_advice(reason, "StopTimeout"))
                 self.resource.stop_processes(0)
                 return
         self.resource.stop_processes(self._stop_left_ms())

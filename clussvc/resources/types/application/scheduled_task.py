@@ -22,6 +22,7 @@ from clussvc.model.programs.task_runs import (
     parse_last_run,
     stop_wait_ms,
 )
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES
@@ -256,7 +257,8 @@ class ScheduledTask(ResourceType):
                 return
             if waited_ms >= limit_ms:
                 if limit_ms and runner.has_run:
-                    self.resource.report_kill(f"its run had not finished after {limit_ms / 1_000:.0f} s")
+                    reason = f"its run had not finished after {limit_ms / 1_000:.0f} s"
+                    self.resource.report_kill(with_time_advice(reason, "StopTimeout"))
                 return
 
     def terminate(self) -> None:

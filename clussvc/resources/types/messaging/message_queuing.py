@@ -20,6 +20,7 @@ from typing import ClassVar, Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.plugin.sdk.paths import (
     addresses,
     data_directory,
@@ -259,7 +260,7 @@ class MessageQueuing(ServerType):
         if self._broker.ended is None:
             os.kill(self._broker.pid, signal.SIGTERM)
             if self._broker.wait(self.resource.stop_left_ms()) is None:
-                self.resource.report_kill("the broker did not exit in time")
+                self.resource.report_kill(with_time_advice("the broker did not exit in time"))
         remove_runtime_directory(self.resource)
 
 

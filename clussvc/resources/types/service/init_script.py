@@ -47,7 +47,7 @@ class InitScript:
             return
         result = self._run([str(self.path), "stop"], limit_ms)
         if result.status != 0 and self.runs():
-            raise ClusterError(STILL_RUNNING, f"stopping the service {_describe_exit(result)}, and it is still running")
+            raise ClusterError(STILL_RUNNING, f"stopping the service {_describe_exit(result)}, and it kept running")
 
     def runs(self, limit_ms: int = STATUS_TIMEOUT_MS) -> bool:
         """Return whether ``status`` reports the service as running. Raises ClusterError ``cannot-ask``."""

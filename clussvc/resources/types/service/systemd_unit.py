@@ -28,6 +28,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError, ProgramCrashed
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING
 from clussvc.resources.types.service import package_manager, unit_family, unit_guard, unit_override
 from clussvc.resources.types.service.systemctl import Run, Systemctl, UnitStatus, unit_name
@@ -260,7 +261,8 @@ class SystemdUnit:
         while running := _running(family):
             passed_ms = monotonic_ms() - started_ms
             if passed_ms >= limit_ms:
-                raise ClusterError(STILL_RUNNING, f"it did not stop in time: {_describe(running)}")
+                reason = f"it did not stop in time: {_describe(running)}"
+                raise ClusterError(STILL_RUNNING, reason if progress is None else with_time_advice(reason))
             if progress is not None:
                 progress(passed_ms)
             killed = self._end_leftovers(running, signalled, passed_ms) or killed

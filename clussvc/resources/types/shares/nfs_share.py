@@ -27,6 +27,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
+from clussvc.model.resources.stops import with_time_advice
 from clussvc.plugin.sdk.paths import addresses, create_root_only, on_disk, private_run_directory, require_root_only
 from clussvc.plugin.sdk.server import WILDCARD_TEST_ADDRESS, current_values
 from clussvc.plugin.sdk.server_checks import missing_directory, root_only_directory
@@ -215,7 +216,7 @@ class NFSShare(NfsType):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(server.pid, signal.SIGTERM)
             if server.wait(self.resource.stop_left_ms(STOP_GRACE_MS)) is None:
-                self.resource.report_kill("the NFS server did not exit in time")
+                self.resource.report_kill(with_time_advice("the NFS server did not exit in time"))
         self.resource.stop_processes(0)
 
     def reload(self, changed: Sequence[str]) -> bool:

@@ -159,6 +159,21 @@ def test_a_kill_is_reported_before_the_end_of_the_stop(driver, tmp_path, is_star
     assert outcome == (set(), set(WITH_SERVER))
 
 
+@pytest.mark.parametrize(("step", "needs_time"), [("1 / 0", False), ("os._exit(3)", False), ("time.sleep(999)", True)])
+def test_more_time_is_advised_only_for_a_stop_that_ran_out_of_it(driver, tmp_path, step, needs_time):
+    path = tmp_path / "stops.py"
+    others = "".join(f"def {name}(resource): return True\n" for name in ("online", "looks_alive", "is_alive"))
+    path.write_text(f"import os, time\n{others}def offline(resource): {step}\n")
+    resource = spec("s", "Generic Script", ScriptFilepath=str(path), pending_timeout_ms=100_000)
+    assert driver.online(resource).state is ResourceState.ONLINE
+    driver.send(OpenResource(spec=replace(resource, pending_timeout_ms=2_000 if needs_time else 100_000)))
+
+    driver.send(TakeOffline(resource=resource.resource, epoch=1, reason=StateChangeReason.MOVE))
+
+    kill = driver.wait(WarningChanged, lambda report: report.key == KILLED_KEY)
+    assert ("raise PendingTimeout" in kill.text) == needs_time
+
+
 def test_a_failover_waits_only_for_servers_that_save_data(driver, tmp_path):
     names = ["Generic Application", *SCRIPTED]
     outcome = stop_all(

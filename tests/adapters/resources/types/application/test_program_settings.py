@@ -186,7 +186,7 @@ def test_a_kill_after_the_stop_timeout_is_reported(driver, tmp_path, values):
     driver.online(app)
     read_pid(tmp_path / "pid")
     stop(driver, app)
-    assert "still running" in warning(driver, KILLED_KEY)
+    assert warning(driver, KILLED_KEY).endswith("raise StopTimeout")
 
 
 @pytest.fixture
@@ -264,7 +264,7 @@ def test_a_planned_stop_does_not_wait_the_whole_pending_timeout_for_a_hung_progr
 
     stop(driver, app)
 
-    assert "still running" in warning(driver, KILLED_KEY)
+    assert "had not exited" in warning(driver, KILLED_KEY)
 
 
 def test_a_separate_check_of_an_instance_waits_for_its_program(driver, tmp_path):
