@@ -28,8 +28,8 @@ from clussvc.state.constraints.dependencies import (
 from clussvc.state.constraints.paced_moves import has_paced_move, is_paced, is_serving
 
 MOVE_LIMIT: Final = "MoveLimit"
-AUTOMATIC_LIMIT: Final = 2
-"""The moves at a time unless MoveLimit is set. One can use the processor while the other waits for the log."""
+AUTOMATIC_LIMIT: Final = 1
+"""The moves at a time unless MoveLimit is set. Two would lengthen the outage of each, on a node with few cores."""
 
 
 def move_limit(config: Config) -> int | None:
