@@ -4,7 +4,7 @@ An entry point may be wrong about its service, or unable to tell. Terminating a 
 steps: call ``terminate``, kill the processes, revert the changes in the undo record, and check whether the service
 still runs. The round is repeated until it succeeds or time runs out, because the kill may unblock a service that
 refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.plugin.types.base` defines
-the error codes. The processes of a suspended resource are killed before the first round, while they are frozen.
+the error codes. A script that survives the first round also has its ``offline`` called. The processes of a suspended resource are killed before the first round, while they are frozen.
 """
 
 from __future__ import annotations
@@ -423,26 +423,45 @@ class EntryPoints:
         """
         self._checkpoints.unwatch(slot.spec.resource)
         pause_ms = RETRY_INTERVAL_MS
+        may_try_offline = hint_timeout_ms > 0 and slot.instance is not None and not slot.instance.knows_its_service
         while True:
             problem, failure = self._call_terminate(slot)
             try:
                 sweep()
                 if problem is None and self._still_runs(slot, HINT_TIMEOUT_MS if failure else hint_timeout_ms):
                     cause = f"; terminate failed: {failure}" if failure else ""
-                    problem = ClusterError(
-                        STILL_RUNNING, f"the service is still running after it was terminated{cause}"
-                    )
+                    problem = ClusterError(STILL_RUNNING, _still_running(slot, cause))
             except ClusterError as error:
                 if error.code not in MAY_STILL_RUN:
                     raise
                 problem = error
             if problem is None:
                 return
+            if may_try_offline and problem.code == STILL_RUNNING:
+                may_try_offline = False
+                deadline_ms += self._try_offline(slot)
+                continue
             if monotonic_ms() + pause_ms >= deadline_ms:
                 raise problem
             cancellation.sleep(pause_ms / 1000)
             if failure:
                 pause_ms *= 2  # Each round may crash a worker, and fills the log.
+
+    def _try_offline(self, slot: ResourceSlot) -> int:
+        """Call ``offline`` of a script whose service has survived ``terminate``. Return the milliseconds it took."""
+        assert slot.instance is not None
+        call, started_ms = self._pool.current(), monotonic_ms()
+        usual_ms = TERMINATE_TIMEOUT_MS if call is None else call.timeout_ms
+        if call is not None:
+            call.timeout_ms = usual_ms + slot.spec.pending_timeout_ms
+        try:
+            slot.instance.offline()
+        except Exception as error:  # noqa: BLE001 -- the next round decides whether the service has stopped
+            slot.handle.log_error(f"offline failed after terminate had left the service: {describe_error(error)}")
+        took_ms = monotonic_ms() - started_ms
+        if call is not None:
+            call.timeout_ms = usual_ms + took_ms
+        return took_ms
 
     def _still_runs(self, slot: ResourceSlot, hint_timeout_ms: int) -> bool:
         if slot.instance is not None and slot.instance.knows_its_service:
@@ -484,6 +503,13 @@ class EntryPoints:
         if record is not None:
             self._catalogue.clean(record.type, record.made, slot.handle)
             self._undo_log.erase(record.resource)
+
+
+def _still_running(slot: ResourceSlot, cause: str) -> str:
+    text = f"the service is still running after it was terminated{cause}"
+    if slot.instance is None or slot.instance.knows_its_service:
+        return text
+    return f"{text}. If it may run on several nodes at once, set the resource's property LeavesRunning=1"
 
 
 def retry_until_known[T](query: Callable[[], T], limit_ms: int) -> T:

@@ -12,7 +12,8 @@ line in the script.
 ``looks_alive`` and ``is_alive`` also detect whether the service runs, whoever started it. Many scripts cannot tell, and
 always return True. True is therefore trusted only after the script has once returned False, which it should do before
 the first online. If it returns True before the first online, the service is stopped first. If it still returns True
-afterwards, its health checks are no longer used to detect a running service.
+afterwards, its health checks are no longer used to detect a running service. Nor are they if the service is meant to
+outlive its resource (:mod:`.stopping`).
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
+from clussvc.model.states import StateChangeReason
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.plugin.replication.replica_type import ReplicaType
 from clussvc.plugin.sdk import paths
@@ -62,6 +64,7 @@ from clussvc.resources.types.script.loader import (
 )
 from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
+from clussvc.resources.types.script.stopping import LEAVES_RUNNING, has_empty_offline, is_stopped_only_by_offline
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
 from clussvc.state.hooks.results import HostNeeds
 from clussvc.state.hooks.views import NodeView, ResourceView
@@ -380,8 +383,9 @@ class GenericScript(ReplicaType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Call the script's ``reload``. Without one, changes take effect at the next online."""
-        if {name.casefold() for name in changed} <= {known.name.casefold() for known in NODE_PROPERTIES}:
-            return True  # The cluster reads them.
+        read_by_cluster = {LEAVES_RUNNING.casefold(), *(known.name.casefold() for known in NODE_PROPERTIES)}
+        if {name.casefold() for name in changed} <= read_by_cluster:
+            return True
         if "reload" not in self._functions:
             return False
         result = self._call("reload", changed)
@@ -401,8 +405,14 @@ class GenericScript(ReplicaType):
         paths.remove_runtime_directory(self.resource)
 
     def terminate(self) -> None:
-        """Call the script's ``terminate``, if the script was loaded and has one."""
+        """Call the script's ``terminate``, if the script was loaded and has one.
+
+        When everything must stop, there is no time to ask the health checks whether ``offline`` is needed as well.
+        """
         self._call_or_raise("terminate")
+        is_rundown = self.resource.reason is StateChangeReason.RUNDOWN
+        if is_rundown and self._script is not None and is_stopped_only_by_offline(self._script):
+            self._call_or_raise("offline")
         paths.remove_runtime_directory(self.resource)
 
     @classmethod
@@ -561,6 +571,8 @@ class GenericScript(ReplicaType):
         if not self._seems_alive():
             self.worker_memory = replace(findings, has_reported_dead=True)
             return False
+        if self._leaves_running():
+            return False
         if findings.has_reported_dead:
             return True
         if findings.unconfirmed_alive + 1 < UNCONFIRMED_ALIVE_MAX:
@@ -572,6 +584,16 @@ class GenericScript(ReplicaType):
             "that. If the service runs there outside the cluster, stop it"
         )
         return False
+
+    def _leaves_running(self) -> bool:
+        """Return whether the service may outlive the resource. The latest value counts, to end a stop failure."""
+        properties = self.resource.properties
+        value = properties.latest(LEAVES_RUNNING)
+        if value is None:
+            value = properties.get(LEAVES_RUNNING)
+        if value is not None:
+            return value in (1, "1")
+        return self._script is not None and has_empty_offline(self._script)
 
     def find_running(self) -> str | Activity:
         """Call the script's ``find_running``. Without one, use its health checks if it starts anything."""
@@ -592,7 +614,7 @@ class GenericScript(ReplicaType):
 
         def ask() -> None:
             with contextlib.suppress(ClusterError), self._opened():
-                answers.append(self._seems_alive())
+                answers.append(not self._leaves_running() and self._seems_alive())
 
         # A health check that connects to the address of a stopped group would delay every start by its timeout.
         thread = threading.Thread(target=ask, name="find-running", daemon=True)

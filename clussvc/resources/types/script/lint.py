@@ -25,6 +25,7 @@ HEALTH_CHECKS: Final = ("looks_alive", "is_alive")
 _PARAMETERS: Final = {**dict.fromkeys(BASIC_ENTRY_POINTS, ("resource",)), **OPTIONAL_FUNCTIONS}
 _SYNONYMS: Final = {"start": "online", "stop": "offline", "kill": "terminate"}
 _PAIRS: Final = (("promote", "demote"), ("observe_replicas", "set_commit_rule"))
+_LOGGING: Final = ("print", "log_information", "log_warning", "log_error")
 _STATUS_CALLS: Final = ("os.system", "subprocess.call", "subprocess.check_call")
 _OBJECT_CALLS: Final = (
     *("Path", "pathlib.Path", "resource.path_on_disk", "resource.folder_on_disk", "resource.runtime_folder"),
@@ -70,6 +71,34 @@ def checks_nothing(function: Callable[..., object]) -> bool:
     """Return whether a function examines nothing, such as one that only returns True."""
     code = getattr(function, "__code__", None)
     return code is not None and not code.co_names and not code.co_freevars
+
+
+def does_nothing(script: Script, name: str) -> bool:
+    """Return whether an entry point is missing, or only logs and returns a constant."""
+    function = script.functions.get(name)
+    if function is None or checks_nothing(function):
+        return True
+    definition = _definition(script, _parse(script.text), name)
+    return definition is not None and all(map(_has_no_effect, definition.body))
+
+
+def _has_no_effect(statement: ast.stmt) -> bool:
+    match statement:
+        case ast.Pass() | ast.Expr(ast.Constant()) | ast.Return(None | ast.Constant()):
+            return True
+        case ast.Expr(ast.Call(ast.Attribute(attr=called) | ast.Name(id=called))):
+            calls = [node for node in ast.walk(statement) if isinstance(node, ast.Call)]
+            return called in _LOGGING and len(calls) == 1
+    return False
+
+
+def uses_name(script: Script, names: Collection[str]) -> bool:
+    """Return whether the script refers to a variable or an attribute with one of these names."""
+    for node in ast.walk(_parse(script.text)):
+        match node:
+            case ast.Attribute(attr=name) | ast.Name(id=name) if name in names:
+                return True
+    return False
 
 
 def returns_exit_status(script: Script, name: str) -> bool:
