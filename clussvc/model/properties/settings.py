@@ -197,8 +197,8 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
             syntax="number",
             maximum=1_000,
             doc="How many groups a drain, resume, node stop, rebalance, failback or patch run moves at a time; 0: all. "
-            "If unset: 2, not counting slow moves.",
-            form_help="How many groups planned work moves at a time. Empty: 2, not counting slow moves. 0: all.",
+            "If unset: 1, not counting slow moves.",
+            form_help="How many groups planned work moves at a time. Empty: 1, not counting slow moves. 0: all.",
         ),
     ),
     "Logging": (

@@ -1,4 +1,4 @@
-"""Planned moves are made a few at a time, and the groups serve until their turn (docs/decisions/pacing.md)."""
+"""Planned moves are made in turns, and the groups serve until their turn (docs/decisions/pacing.md)."""
 
 import random
 from collections import defaultdict
@@ -127,14 +127,14 @@ PLANNED = {
 
 
 @pytest.mark.parametrize("work", PLANNED)
-def test_two_groups_move_at_a_time(world, work):
+def test_one_group_moves_at_a_time(world, work):
     cluster = Cluster(world, 12)
     PLANNED[work](cluster)
     world.run_until(lambda: not cluster.is_settled())
 
     cluster.settle()
 
-    assert cluster.most_down == 2
+    assert cluster.most_down == 1
     assert len(cluster.down) >= 7
     assert not world.config.kills
 
@@ -201,7 +201,7 @@ def test_slow_starts_hold_up_the_rest_only_briefly(world):
     cluster.slow_down()
     cluster.drain()
 
-    assert cluster.settle() < SLOW_MS + 6 * queue.IDLE_MS
+    assert cluster.settle() < SLOW_MS + 12 * queue.IDLE_MS
 
 
 def test_moves_that_are_slow_in_every_step_still_count(world):
@@ -211,7 +211,7 @@ def test_moves_that_are_slow_in_every_step_still_count(world):
 
     cluster.settle()
 
-    assert cluster.most_down == 2
+    assert cluster.most_down == 1
 
 
 def test_a_long_queue_has_shorter_turns(world, monkeypatch):
@@ -279,7 +279,7 @@ def test_a_parallel_provider_does_not_tie_its_dependents_together(world, kind, w
 
     cluster.watch(lambda: not cluster.serving_on("n2") and all(map(cluster.where, cluster.groups)))
 
-    assert cluster.most_down == 2
+    assert cluster.most_down == 1
 
 
 def test_a_shutdown_of_the_cluster_is_not_paced(world):
