@@ -17,12 +17,11 @@ import queue
 import select
 import shutil
 import signal
-import subprocess
 import threading
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import IO, Any, Final
+from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import ProcessExited, ProcessKilled
@@ -34,6 +33,7 @@ from clussvc.system.guarded import GuardedPath, UnsafePathError
 from clussvc.system.process.launch import Launch
 from clussvc.system.process.load import wait_step_ms, work_ms
 from clussvc.system.process.run_as import RunAs, owner_ids
+from clussvc.system.process.spawn import spawn
 from clussvc.system.syscalls import pidfd_open, private_host_name
 
 _SETPRIV: Final = shutil.which("setpriv")
@@ -42,11 +42,12 @@ _SETPRIV: Final = shutil.which("setpriv")
 class ManagedProcess:
     """A process started for a resource. ``pidfd`` becomes readable when it exits."""
 
-    def __init__(self, popen: subprocess.Popen[bytes], argv: Sequence[str]) -> None:
-        self._popen = popen
-        self.pid = popen.pid
+    def __init__(self, pid: int, argv: Sequence[str]) -> None:
+        self.pid = pid
         self.argv = tuple(argv)
-        self.pidfd = pidfd_open(popen.pid)
+        self.pidfd = pidfd_open(pid)
+        self._status: int | None = None
+        self._reaping = threading.Lock()
         self._lent: weakref.ref[ManagedProcess] | None = None
 
     def lend(self) -> ManagedProcess:
@@ -64,15 +65,15 @@ class ManagedProcess:
     @property
     def ended(self) -> int | None:
         """The exit status, the negated signal number, or None while it runs. Does not reap the process."""
-        if self._popen.returncode is not None:
-            return self._popen.returncode
+        if self._status is not None:
+            return self._status
         try:
             status = os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
         except ChildProcessError:
-            return self._popen.returncode
-        if status is None:
-            return None
-        return status.si_status if status.si_code == os.CLD_EXITED else -status.si_status
+            return self._status or 0  # Another thread has just reaped it.
+        if status is not None:
+            self._status = status.si_status if status.si_code == os.CLD_EXITED else -status.si_status
+        return self._status
 
     def wait(self, limit_ms: int) -> int | None:
         """Wait for the process to exit. Returns None on timeout."""
@@ -105,11 +106,14 @@ class ManagedProcess:
 
     def reap(self) -> bool:
         """Reap the process and close its pidfd. Returns False if it is still running."""
-        if self._popen.poll() is None:
+        if self.ended is None:
             return False
-        if self.pidfd >= 0:
-            os.close(self.pidfd)
-            self.pidfd = -1
+        with self._reaping:
+            if self.pidfd >= 0:
+                with contextlib.suppress(ChildProcessError):
+                    os.waitpid(self.pid, os.WNOHANG)
+                os.close(self.pidfd)
+                self.pidfd = -1
         return True
 
 
@@ -121,7 +125,7 @@ class SpawnRequest:
     argv: Sequence[str]
     directory: str
     environment: Mapping[str, str]
-    output: IO[Any] | int
+    output: int
     allowed: Callable[[], bool]
     run_as: RunAs = field(default_factory=RunAs)
     wrapper: Sequence[str] = ()
@@ -182,18 +186,9 @@ class Spawner:
                     "nothing may be started: the resource is being stopped or is not being brought online",
                 )
             self._tags.tag_thread(request.resource)
-            popen = subprocess.Popen(
-                launch.argv,
-                stdin=subprocess.DEVNULL,
-                stdout=request.output,
-                stderr=subprocess.STDOUT,
-                cwd=launch.directory,
-                env=launch.environment,
-                start_new_session=True,
-                close_fds=True,
-            )
+            pid = spawn(launch, request.output)
         self._started()
-        return ManagedProcess(popen, request.argv)
+        return ManagedProcess(pid, request.argv)
 
 
 def launch_of(request: SpawnRequest) -> Launch:

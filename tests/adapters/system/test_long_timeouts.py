@@ -18,7 +18,7 @@ def test_the_output_of_a_program_is_collected() -> None:
 
 def test_the_process_of_a_resource_is_awaited() -> None:
     with subprocess.Popen(["sleep", "0.2"]) as popen:
-        process = ManagedProcess(popen, ["sleep"])
+        process = ManagedProcess(popen.pid, ["sleep"])
         try:
             assert process.wait(LIMIT_MS) == 0
         finally:
