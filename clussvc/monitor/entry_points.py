@@ -4,7 +4,8 @@ An entry point may be wrong about its service, or unable to tell. Terminating a 
 steps: call ``terminate``, kill the processes, revert the changes in the undo record, and check whether the service
 still runs. The round is repeated until it succeeds or time runs out, because the kill may unblock a service that
 refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.plugin.types.base` defines
-the error codes. A script that survives the first round also has its ``offline`` called. The processes of a suspended resource are killed before the first round, while they are frozen.
+the error codes. A script that survives the first round also has its ``offline`` called. The processes of a
+suspended resource are killed before the first round, while they are frozen.
 """
 
 from __future__ import annotations

@@ -407,13 +407,18 @@ class GenericScript(ReplicaType):
     def terminate(self) -> None:
         """Call the script's ``terminate``, if the script was loaded and has one.
 
-        When everything must stop, there is no time to ask the health checks whether ``offline`` is needed as well.
+        The monitor calls ``offline`` as well if the health checks still find the service. This does so if they cannot
+        tell, or if there is no time to ask them because everything must stop.
         """
         self._call_or_raise("terminate")
-        is_rundown = self.resource.reason is StateChangeReason.RUNDOWN
-        if is_rundown and self._script is not None and is_stopped_only_by_offline(self._script):
+        if self._script is not None and self._is_unchecked(self._script) and is_stopped_only_by_offline(self._script):
             self._call_or_raise("offline")
         paths.remove_runtime_directory(self.resource)
+
+    def _is_unchecked(self, script: Script) -> bool:
+        if self.worker_memory.is_always_alive or checks_nothing(script.functions["is_alive"]):
+            return True
+        return self.resource.reason is StateChangeReason.RUNDOWN
 
     @classmethod
     def suspension_obstacle(cls, values: Mapping[str, PropertyValue]) -> str:
