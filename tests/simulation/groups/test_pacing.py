@@ -156,7 +156,7 @@ def test_each_waiting_group_is_examined_only_a_few_times(world, work, monkeypatc
     cluster = Cluster(world, 24)
     examined = Mock(wraps=rules.companions)
     monkeypatch.setattr(rules, "companions", examined)
-    monkeypatch.setattr(cluster, "resume", lambda: (examined.reset_mock(), Cluster.resume(cluster)))  # After its drain.
+    monkeypatch.setattr(cluster, "resume", lambda *node: (examined.reset_mock(), Cluster.resume(cluster, *node)))
     PLANNED[work](cluster)
     world.run_until(lambda: not cluster.is_settled())
 
