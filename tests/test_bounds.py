@@ -121,7 +121,8 @@ DATABASE = (
 PATHS = (
     (
         "birth.json boot calls clone clussvc.reserve groups krb5.conf lock lock-identity outdated permit.json"
-        " alerts.json self-fencing.json strays will.json *.new CLONE_NAME OVERRULED_NAME SOCKET_NAME V1_PREFIX_FILE",
+        " host-commands.json alerts.json self-fencing.json strays will.json *.new"
+        " CLONE_NAME OVERRULED_NAME SOCKET_NAME V1_PREFIX_FILE",
         "one file",
         "it is overwritten",
     ),

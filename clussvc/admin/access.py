@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from clussvc.model.objects.nodes import Node
@@ -27,6 +27,7 @@ if TYPE_CHECKING:  # Small helper processes import ports too, and should not hav
     from clussvc.model.resources.resource_type import TypeDeclaration
     from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
+    from clussvc.nlb.control import AdminState
     from clussvc.quorum.membership.timing_advice import TimingMeasured
     from clussvc.state.updates import Update
 
@@ -215,6 +216,15 @@ class ClusterAccess(Protocol):
 
         Raises ClusterError, with the code ``balancer-not-here`` if the resource is not online on this node.
         """
+
+    def keep_host_command(self, farm: ResourceId, command: Callable[[AdminState], AdminState], author: Author) -> None:
+        """Apply a control command to this node's host of a farm, and store it until the log accepts changes.
+
+        Raises ClusterError if it cannot be stored, or if it starts a host that a later change keeps out.
+        """
+
+    def settle_host_commands(self) -> None:
+        """Commit the stored host commands if that is possible. Just after a boot, wait for the node's admission."""
 
     def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
         """Create and test a witness from this node. Raises ClusterError if it is unsuitable.

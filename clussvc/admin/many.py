@@ -67,6 +67,7 @@ _READ_ONLY_METHODS: Final = (
     "keyed_digest",
     "certificate_ends",
     "round_trips_ms",
+    "ask_balancer",
 )
 _MAY_CLAIM: Final = (CreateResource, SetResourceProperties, AddDependency, AddPossibleOwner, SetAllOwners, MoveResource)
 _MAY_VIOLATE: Final = (*_MAY_CLAIM, RemoveDependency, DeleteResource)
@@ -152,7 +153,7 @@ class WhatIfRun(DryRun):
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
         """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
-        if question["topic"] in (OVERLAPS_TOPIC, FORMER_TOPIC, SELF_FENCING_TOPIC):  # The last leaves nothing armed.
+        if question["topic"] in ("nlb", OVERLAPS_TOPIC, FORMER_TOPIC, SELF_FENCING_TOPIC):  # The last arms nothing.
             return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):
             raise self._refused()

@@ -41,8 +41,9 @@ def judge(name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
 
 @OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def control(name: str, command: str, host: str, ports: str) -> None:
-    """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts. See
-    :mod:`clussvc.nlb.control`.
+    """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts.
+
+    Without quorum, only the host of the answering node takes the command, and the log gets it later.
     """
 
 
@@ -86,7 +87,7 @@ def stop_and_delete(name: str, whole_group: bool = False) -> OperationRow:
 
 @OBJECT.query()
 def status(name: str) -> NlbStatus:
-    """Return the state of every host, as the local host sees it."""
+    """Return the state and the NLB status code of every host, as the local host sees it."""
 
 
 @OBJECT.query()

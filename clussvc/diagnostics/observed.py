@@ -47,6 +47,11 @@ def is_current(view: LiveView) -> bool:
     return view.holds_quorum and view.phase in (NodePhase.MEMBER, NodePhase.STOPPING)
 
 
+def accepts_changes(view: LiveView) -> bool:
+    """Return whether the node would propose a change to the log."""
+    return is_current(view) and not view.tie
+
+
 def was_stopped(node: Node) -> bool:
     """Return whether a node is down after a clean stop. In a converted configuration, only the reason may show that."""
     return not node.up and (node.stopped or isinstance(node.down_because, HandedOver))

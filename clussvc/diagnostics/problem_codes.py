@@ -124,7 +124,7 @@ LOAD_BALANCING: Final = {
     "nlb-settings-differ": "A host runs with other settings than the serving hosts.",
     "nlb-team-incomplete": "A member of a host's team does not serve.",
     "nlb-needs-quorum": "The farm stops without quorum, although some of its hosts could go on.",
-    "nlb-without-quorum": "The farm serves without quorum, and cannot be changed meanwhile.",
+    "nlb-without-quorum": "The farm serves without quorum, so each node can control only its own host.",
     "nlb-unknown": "The node that reports on the farm has no quorum.",
 }
 

@@ -177,6 +177,8 @@ class LiveView:
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     type_problems: tuple[Problem, ...] = ()
     """What the resource types find wrong with the configuration. The service adds them to the view of the core."""
+    host_states: Mapping[ResourceId, tuple[str, ...]] = field(default_factory=dict)
+    """By farm, the ``HostStates`` lines of this node's host that its configuration lacks. The service adds them."""
     read_only_switch: str = ""
     """The start flag that keeps the node out of the cluster, if any. The service adds it, like ``outside_unit``."""
     outside_unit: bool = False

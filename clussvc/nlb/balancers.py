@@ -110,11 +110,16 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
 
 def is_stopped_host(resource: Resource, node: str) -> bool:
     """Return whether the resource is a farm whose host on that node was stopped, drained or suspended by command."""
+    return commanded_state(resource, node) is not HostAdminState.STARTED
+
+
+def commanded_state(resource: Resource, node: str) -> HostAdminState:
+    """Return the state that commands have given a farm's host. Resources of other types count as started."""
     if resource.type != TYPE_NAME:
-        return False
+        return HostAdminState.STARTED
     admin_states, _ = parse_admin_states(list_property(resource.private, "HostStates"))
     own = (state for name, state in admin_states.items() if name.casefold() == node.casefold())
-    return next(own, AdminState()).host is not HostAdminState.STARTED
+    return next(own, AdminState()).host
 
 
 def settings_fixed_at_start(resource: Resource) -> Mapping[str, PropertyValue]:

@@ -15,6 +15,8 @@ A command is a pure function from one desired state to the next, and returns a M
 A *suspended* host is stopped and refuses every command except ``resume`` and ``query``. ``resume`` leaves it stopped.
 
 ``drainstop`` and ``drain`` start connection draining: the host keeps its open connections and accepts no new ones.
+
+Without quorum, a node stores the commands for its own host; see :mod:`clussvc.nlb.host_commands`.
 """
 
 from __future__ import annotations
@@ -48,11 +50,17 @@ class ControlStatus(Enum):
     """The host is in a drainstop, so it accepts no rule commands."""
     SUSPENDED = 1013
     """The host refuses control commands."""
+    DISCONNECTED = 1014
 
     @property
     def good(self) -> bool:
         """Whether the host is now in the requested state."""
         return self in (ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP)
+
+
+def status_of_host(state: str) -> ControlStatus:
+    """Return the status code for a state that ``nlb query`` shows. NLB has none for ``unknown``, so that is STOPPED."""
+    return ControlStatus.__members__.get(state.upper(), ControlStatus.STOPPED)
 
 
 @unique
@@ -144,6 +152,15 @@ def format_admin_states(admin_states: Mapping[str, AdminState]) -> tuple[str, ..
             f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(admin_states[node].rules.items())
         ]
     return tuple(lines)
+
+
+def run_command(
+    admin_state: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
+) -> tuple[AdminState, ControlStatus]:
+    """Apply any control command to the desired state of one host."""
+    if command in HOST_COMMANDS:
+        return command_host(admin_state, command)
+    return command_rules(admin_state, command, rules, scope)
 
 
 def command_host(admin_state: AdminState, command: str) -> tuple[AdminState, ControlStatus]:

@@ -36,6 +36,7 @@ from clussvc.model.view import LiveView
 from clussvc.monitor.client.supervisor import MonitorSupervisor
 from clussvc.monitor.fencing.agents import read_metadata
 from clussvc.monitor.fencing.catalogue import installed_agents
+from clussvc.nlb.control import AdminState
 from clussvc.plugin.metrics import local_metrics
 from clussvc.quorum.membership.timing_advice import TimingMeasured
 from clussvc.quorum.repair_advice import read_only_refusal
@@ -57,6 +58,7 @@ from clussvc.service.runtime import Runtime, SystemClock
 from clussvc.service.workers.audit import AuditTrail
 from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.fencing import FencingManager
+from clussvc.service.workers.host_commands import HostCommandKeeper
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.witness import prepare_with_timeout
 from clussvc.setup.node_config import NodeConfig
@@ -81,6 +83,7 @@ class Components:
     fencing: FencingManager
     force_quorum: Callable[[], None]
     heartbeats: HeartbeatNetwork
+    host_commands: HostCommandKeeper
     inspector: TypeInspector
     type_problems: ProblemCache
     issuer: Issuer
@@ -144,6 +147,8 @@ class AdminBackend:
             problems = self._parts.type_problems.problems(self.config())
         except ClusterError:
             return view  # There is no configuration yet.
+        if host_states := self._parts.host_commands.states(view):
+            view = replace(view, host_states=host_states)
         return replace(view, type_problems=problems) if problems else view
 
     def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
@@ -215,6 +220,12 @@ class AdminBackend:
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
         return self._parts.balancers.ask(resource, question)
+
+    def keep_host_command(self, farm: ResourceId, command: Callable[[AdminState], AdminState], author: Author) -> None:
+        self._parts.host_commands.keep(farm, command, author)
+
+    def settle_host_commands(self) -> None:
+        self._parts.host_commands.settle()
 
     # --- Quorum and fencing -------------------------------------------------------------------------------------------
 

@@ -156,6 +156,7 @@ class ClusterService:
         parts.second_copies.start(self._runtime.core.config)
         parts.network.announcer.start()
         parts.permits.start()
+        parts.host_commands.start()
         parts.forced_quorum.start()
         if reason := parts.network.heartbeats.without_realtime:
             parts.shortcomings.collect(
@@ -216,6 +217,7 @@ class ClusterService:
         parts.data.watch.stop()
         parts.gap_filler.stop()
         parts.sampler.stop()
+        parts.host_commands.stop()
         parts.administration.stop()
         parts.balancers.stop()
         parts.connections.stop()

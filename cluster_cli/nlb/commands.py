@@ -18,6 +18,7 @@ from clussvc.api.support.arguments import assigned
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.nlb.config.port_rule import RuleScope
+from clussvc.nlb.control import status_of_host
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import (
     ACCEPTED_BY_WINDOWS,
@@ -34,8 +35,7 @@ from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, NlbInvocation, Shape
 from cluster_cli.output import render
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
-STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
-DISCONNECTED = 1014
+STOPPED, DRAINING, SUSPENDED = 1005, 1009, 1013
 ATTEMPTS_MAX: Final = 5
 """How many times a command is tried if it conflicts with a concurrent one."""
 HOST_LIST_BYTES_MAX: Final = 1 << 20
@@ -62,25 +62,16 @@ _SUCCESS_TEXTS: Final = {
     ("drain", OK): "accepts no new connections for these port rules",
     ("drain", ALREADY): "is already draining these port rules",
 }
-_FAILURE_TEXTS: Final = {
+_FAILURE_TEXTS: Final[Mapping[int, str]] = {
     BAD_PARAMS: "has invalid parameters; '{program} diagnose' lists them",
     NOT_FOUND: "has no port rule with that port",
     STOPPED: "is stopped; start it first ('{program} start')",
     DRAINING: "is draining to stop; start it first ('{program} start')",
     SUSPENDED: "is suspended and accepts only 'nlb resume' and 'nlb query'",
+    Win32.NODE_DOWN: "was not changed, because this node has no quorum; run the command on that host",
 }
 
 _DESIRED_STATE_TEXTS: Final = {"start": "started", "stop": "stopped", "drainstop": "draining", "suspend": "suspended"}
-
-_QUERY_STATUS: Final = {
-    "converged": CONVERGED,
-    "default": DEFAULT,
-    "converging": CONVERGING,
-    "draining": DRAINING,
-    "suspended": SUSPENDED,
-    "disconnected": DISCONNECTED,
-}
-"""The documented nlb.exe status for each host state. All other states are STOPPED."""
 
 
 def run(invocation: NlbInvocation, session: Session) -> Screen:
@@ -99,7 +90,16 @@ def _block(cluster: Mapping[str, Any], lines: Iterable[str]) -> str:
 
 def _is_answering_host(cluster: Mapping[str, Any], wanted: str) -> bool:
     own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
-    return any(_is_host(host, wanted, {"default_host": None}) for host in own)
+    return any(_is_host(host, _named_host(cluster, wanted), {"default_host": None}) for host in own)
+
+
+def _named_host(cluster: Mapping[str, Any], wanted: str) -> str:
+    """Return the number of the host whose node has this address. Any other name of a host is returned as it is."""
+    if not any(_is_host(host, wanted, {"default_host": None}) for host in cluster["hosts"]):
+        for host in cluster["hosts"]:
+            if wanted.casefold() in host.get("node_addresses", ()):
+                return str(host["id"])
+    return wanted
 
 
 # --- control --------------------------------------------------------------------------------------------------------
@@ -191,7 +191,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
     """Return the host that the command selects; empty for all hosts of the cluster."""
     scope = invocation.scope
     if scope.host is not None and "local" not in invocation.options:
-        return scope.host
+        return _named_host(cluster, scope.host)
     if scope.host is not None and not _is_answering_host(cluster, scope.host):
         problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
         raise UsageError(f"{problem}. Nothing was done; leave one of the two out.")
@@ -234,7 +234,7 @@ def _query(invocation: NlbInvocation, session: Session) -> Screen:
         if answer["detail"]:
             session.note(answer["detail"])
         blocks.append(_block(cluster, lines))
-        codes = [_QUERY_STATUS.get(host["state"], STOPPED) for host in hosts]
+        codes = [status_of_host(host["state"]).value for host in hosts]
         data.append(answer | {"hosts": [host | {"status": code} for host, code in zip(hosts, codes, strict=True)]})
     return Screen(text="\n\n".join(blocks), data=data)
 

@@ -22,7 +22,8 @@ def show_health(session: Session, name: str | None) -> Screen:
 
 def _farm_lines(farm: Mapping[str, Any]) -> list[str]:
     heading = f"Cluster {farm['cluster_ip']}: {farm['health'].capitalize().replace('Ok', 'OK')}. {farm['headline']}"
-    lines = [heading, *(_host_lines(farm) if farm["health"] != "unknown" else ())]
+    knows_hosts = farm["health"] != "unknown" or any(host["state"] != "unknown" for host in farm["hosts"])
+    lines = [heading, *(_host_lines(farm) if knows_hosts else ())]
     if farm.get("tolerance"):
         lines += ["", farm["tolerance"]]
     if farm["problems"]:
@@ -33,16 +34,17 @@ def _farm_lines(farm: Mapping[str, Any]) -> list[str]:
 
 
 def _host_lines(farm: Mapping[str, Any]) -> list[str]:
+    known = [host for host in farm["hosts"] if farm["health"] != "unknown" or host["state"] != "unknown"]
     hosts = [
         (host["id"], host["node"], host["state"], "yes" if host["serving"] else "no", host["connections"])
-        for host in farm["hosts"]
+        for host in known
     ]
     lines = ["", *_table(("Host", "Node", "State", "Serving", "Connections"), hosts)]
     for index, rule in enumerate(farm["rules"]):
         follows = f", follows {rule['resource']}" if rule["resource"] else ""
         probed = f", {rule['probe']}" if rule["probe"] else ""
         heads = ("Node", "Serving", f"Buckets of {farm['buckets']}", "Accepted", "Dropped", "Probe")
-        rows = [_rule_cells(host["node"], host["rules"][index]) for host in farm["hosts"]]
+        rows = [_rule_cells(host["node"], host["rules"][index]) for host in known]
         lines += ["", f"Port rule {rule['title']}{follows}{probed}", *_table(heads, rows)]
     return lines
 

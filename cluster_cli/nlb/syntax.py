@@ -165,7 +165,7 @@ _IGNORED_OPTION_NOTES: Final = {
 
 TERMS: Final = {
     "CLUSTER": "The load-balanced cluster's primary address, full name or resource name.",
-    "HOST": "A host's number, dedicated address or node name; 0 is the default host.",
+    "HOST": "A host's number or dedicated address, or its node's name or address; 0 is the default host.",
     "/cluster:NAME": "A remote failover cluster; it needs a certificate.",
     "/local": "Only this node's host.",
     "/yes": "Do not ask before the last serving host stops, or before delete.",
@@ -184,6 +184,7 @@ STATUSES: Final = {
     1009: "The host is draining before it stops.",
     1013: "The host is suspended.",
     1223: "The command was not confirmed, or a start cancelled the drain that it waited for.",
+    5050: "This node has no quorum, so it can control only its own host.",
 }
 """The statuses of failures."""
 

@@ -488,6 +488,9 @@ class FakeAccess:
             raise ClusterError("balancer-not-here", f"{name!r} is not online on NODE1")
         return answer
 
+    def settle_host_commands(self) -> None:
+        """Do nothing, because this node stores no commands."""
+
     def published_metrics(self):
         return {}
 

@@ -232,6 +232,9 @@ class Handler:
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:
         """Validate an update and propose it to the cluster."""
+        if isinstance(update, LocalChange):
+            update.make()
+            return None
         if isinstance(update, DeferredUpdate):
             assert request is not None
             try:
@@ -388,6 +391,13 @@ class Handler:
             installed = any(each.name.casefold() == name.casefold() for each in self.access.installed_types())
             raise Refused(reports.type_not_found(name, type_names(self.config), installed=installed))
         return found
+
+
+class LocalChange:
+    """A change that this node makes by itself, because the log accepts none. It must be safe to repeat."""
+
+    def __init__(self, make: Callable[[], None]) -> None:
+        self.make = make
 
 
 class DeferredUpdate:

@@ -36,7 +36,7 @@ import structlog
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.shifted_arguments import looks_like_first_argument
 from clussvc.admin.fencing import Fenced
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, LocalChange, Refused, raise_if_refused
 from clussvc.admin.redaction import redact_answer
 from clussvc.admin.roles import Caller, Role, on_behalf
 from clussvc.admin.views import dto
@@ -76,7 +76,7 @@ def answers[H: Handler, **P, R](declared: QueryType[P, R]) -> Callable[[Callable
 
 def makes[H: Handler, **P](
     declared: ChangeType[P],
-) -> Callable[[Callable[Concatenate[H, P], Update | DeferredUpdate | Fenced]], Exposed]:
+) -> Callable[[Callable[Concatenate[H, P], Update | DeferredUpdate | LocalChange | Fenced]], Exposed]:
     """Expose a method as the handler of a change. The update that it returns is executed with the request id."""
     return _exposed(declared)
 

@@ -4,25 +4,27 @@ The desired state (parameters, rules, hosts, control commands) is stored in the 
 update is conditional on the value that was read, so two administrators cannot silently overwrite each other. The actual
 state comes from the local NLB host, the process that runs while the resource is online on this node; it knows the other
 hosts from their heartbeats.
+
+Without quorum, the node stores the control commands for its own host. They count as part of the desired state.
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused
+from clussvc.admin.handlers.base import BadArgument, Handler, LocalChange, Refused
 from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.probes import host_statuses
 from clussvc.admin.views.dto import admin_addresses
 from clussvc.admin.views.health import assess
-from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
+from clussvc.admin.views.nlb_rows import dip_text, host_row, node_addresses, parameter_rows, rule_row
 from clussvc.api.requests import Plain
-from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.observed import accepts_changes, is_current
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.diagnostics.status.nlb_health import (
     config_without_quorum,
@@ -32,6 +34,9 @@ from clussvc.diagnostics.status.nlb_health import (
 )
 from clussvc.diagnostics.status.report import problem_rows
 from clussvc.diagnostics.validate.nlb_findings import diagnose_farm
+from clussvc.groups.autonomy.observation import with_host_states
+from clussvc.groups.impact.load_balancing import unserved_farms
+from clussvc.groups.impact.values import Impact, with_risks
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId
@@ -39,7 +44,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.security.risks import Risk
 from clussvc.model.states import ResourceState
+from clussvc.model.win32 import Win32
 from clussvc.nlb.config.parameters import HostParameters, RuleNumber, parse_host
 from clussvc.nlb.config.port_rule import FilteringMode, PortRule, RuleScope, parse_rule, parse_scope, sort_rules
 from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, properties_digest, read_properties, with_profile
@@ -49,10 +56,11 @@ from clussvc.nlb.control import (
     AdminState,
     ControlStatus,
     HostAdminState,
-    command_host,
-    command_rules,
     format_admin_states,
+    run_command,
+    status_of_host,
 )
+from clussvc.nlb.host_commands import with_host_lines
 from clussvc.nlb.mac import mac_text
 from clussvc.state import updates
 from clussvc.state.farm_state import Farm, farm_of
@@ -92,26 +100,72 @@ class NlbHandler(Handler):
 
     @answers(api.nlb.judge)
     def judge(self, name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
+        self._settle()
         resource, instance = self.nlb_cluster(name)
         results = self._command_results(name, instance, command, host, ports)
-        ends_drain = any(status is ControlStatus.DRAIN_STOP for _, _, status in results)
-        statuses = host_statuses(self.access, resource, instance) if ends_drain else {}
+        alone = self._host_on_its_own(instance, [target for target, _, _ in results])
+        draining = [target for target, _, _ in results if _is_draining(instance, target)]
+        statuses = host_statuses(self.access, resource, instance) if draining else {}
         verdicts: list[NlbVerdict] = []
         for target, _, status in results:
+            verdict: NlbVerdict = {"node": target.node, "id": int(target.host), "status": status.value}
             own = statuses.get(target.node, {}).get("hosts", ())
             has_drained = any((row["id"], row["state"]) == (target.host, "stopped") for row in own)
-            outcome = ControlStatus.OK if status is ControlStatus.DRAIN_STOP and has_drained else status
-            verdicts.append({"node": target.node, "id": int(target.host), "status": outcome.value})
+            if alone is not None and target != alone:
+                verdict["status"] = int(Win32.NODE_DOWN)
+            elif has_drained and status is ControlStatus.DRAIN_STOP:
+                verdict["status"] = ControlStatus.OK.value
+            elif has_drained and status is ControlStatus.ALREADY and command == "drainstop":
+                verdict["stopped"] = True
+            verdicts.append(verdict)
         return verdicts
 
     @makes(api.nlb.control)
-    def control(self, name: str, command: str, host: str, ports: str) -> Update:
+    def control(self, name: str, command: str, host: str, ports: str) -> Update | LocalChange:
+        self._settle()
         resource, instance = self.nlb_cluster(name)
+        results = self._command_results(name, instance, command, host, ports)
+        alone = self._host_on_its_own(instance, [target for target, _, _ in results])
+        if alone is not None:
+            results = [result for result in results if result[0] == alone]
         desired_states = {one.node: instance.desired_state_of(one.node) for one in instance.hosts}
-        for one, after, status in self._command_results(name, instance, command, host, ports):
+        for one, after, status in results:
             if status.good:
                 desired_states[one.node] = after
-        return self._set(resource, "HostStates", format_admin_states(desired_states))
+        if alone is not None:
+            lines = format_admin_states({alone.node: desired_states[alone.node]})
+            self.require_accepted(*self._risks_without_quorum(resource, instance, lines))
+            self.notes.append(f"Without quorum, only {alone.node} takes the command. The cluster records it later.")
+        if alone is None or self.in_batch:
+            return self._set(resource, "HostStates", format_admin_states(desired_states))
+
+        def commanded(state: AdminState) -> AdminState:
+            return run_command(state, command, instance.cluster.rules, _scope_of(command, ports))[0]
+
+        return LocalChange(lambda: self.access.keep_host_command(resource.id, commanded, self.author))
+
+    def _settle(self) -> None:
+        """Let the log catch up with this node's hosts, so that a later command is not overwritten by an earlier one."""
+        view = self.access.view()
+        if not self.in_batch and (view.host_states or not accepts_changes(view)):
+            self.end_turn()
+            self.access.settle_host_commands()
+
+    def _host_on_its_own(self, instance: NlbProperties, targets: Sequence[HostParameters]) -> HostParameters | None:
+        """Return this node's host if it is among the targets, and has to take a command without the log."""
+        view = self.access.view()
+        if view.read_only_switch or self.caller.operation or (accepts_changes(view) and not view.host_states):
+            return None
+        own = instance.host(self.node(None).name)
+        return own if own in targets else None
+
+    def _risks_without_quorum(self, resource: Resource, instance: NlbProperties, lines: Sequence[str]) -> list[Risk]:
+        """Return the risks of new ``HostStates`` lines, counting only the hosts that this node reaches."""
+        view = self.access.view()
+        statuses = host_statuses(self.access, resource, instance)
+        before = config_without_quorum(self.config, view, resource, statuses)
+        cautions = unserved_farms(before, with_host_states(before, {resource.id: lines}))
+        return list(with_risks(Impact(warnings=tuple(cautions)), ()).risks)
 
     @makes(api.nlb.edit_rules)
     def edit_rules(self, name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> Update:
@@ -243,7 +297,15 @@ class NlbHandler(Handler):
     @answers(api.nlb.health)
     def health(self, name: str | None = None) -> list[FarmRow]:
         names = [name] if name else [resource.name for resource, _ in self.all_nlb_clusters()]
-        return [self._health_of(self._farm(farm_name)) for farm_name in names]
+        farms = [self._farm(farm_name) for farm_name in names]
+        return [{**self._health_of(farm), "controls": self._controllable(farm)} for farm in farms]
+
+    def _controllable(self, farm: Farm) -> list[str]:
+        """Return the hosts that this node can send control commands to."""
+        if accepts_changes(self.access.view()):
+            return [host.node for host in farm.hosts]
+        alone = self._host_on_its_own(farm.properties, farm.properties.hosts)
+        return [] if alone is None else [alone.node]
 
     def _health_of(self, farm: Farm) -> FarmRow:
         config = self.config
@@ -394,15 +456,19 @@ class NlbHandler(Handler):
 
     def _farm(self, name: str) -> Farm:
         resource, _ = self.nlb_cluster(name)
-        farm = farm_of(self.config, resource)
+        farm = farm_of(self.config, self._as_commanded(resource))
         assert farm is not None, "nlb_cluster has parsed the same properties"
         return farm
+
+    def _as_commanded(self, resource: Resource) -> Resource:
+        """Return the farm with the commands that this node's host has taken without quorum."""
+        return with_host_lines(resource, self.access.view().host_states.get(resource.id, ()))
 
     def _read(self, resource: Resource) -> tuple[NlbProperties | None, tuple[str, ...]]:
         return read_properties(self._private(resource))
 
     def _private(self, resource: Resource) -> Mapping[str, PropertyValue]:
-        private = with_profile(resource.private, self.config.timing.profile)
+        private = with_profile(self._as_commanded(resource).private, self.config.timing.profile)
         return complete_private(self.type_info(TYPE_NAME), private)
 
     def _cluster(self, resource: Resource, instance: NlbProperties) -> NlbCluster:
@@ -420,7 +486,7 @@ class NlbHandler(Handler):
             "mac": mac_text(instance.cluster.link_address()),
             "buckets": instance.cluster.bucket_count,
             "rules": [rule_row(instance, rule, here) for rule in instance.cluster.rules],
-            "hosts": [host_row(instance, one) for one in instance.hosts],
+            "hosts": [host_row(self.config, instance, one) for one in instance.hosts],
             "problems": list(problems),
         }
 
@@ -432,23 +498,24 @@ class NlbHandler(Handler):
         hosts = [self._find_host(instance, host, name)] if host else instance.hosts
         if not hosts:
             raise Refused(_not_found(f"{instance.address} has no hosts; 'cluster nlb add-host' adds one."))
+        scope = _scope_of(command, ports)
         result = []
         for one in hosts:
-            before = instance.desired_state_of(one.node)
-            if command in HOST_COMMANDS:
-                after, status = command_host(before, command)
-            else:
-                after, status = command_rules(before, command, instance.cluster.rules, _scope(ports))
+            after, status = run_command(instance.desired_state_of(one.node), command, instance.cluster.rules, scope)
             result.append((one, after, status))
         return result
 
     def _find_host(self, instance: NlbProperties, wanted: str, name: str = "") -> HostParameters:
-        """Return the host with that number, dedicated address or node name; ``0`` is the current default host."""
+        """Return the host with that number, node name, dedicated address or node address; ``0`` is the default host."""
         if wanted == "0" and name:
             resource, _ = self.nlb_cluster(name)
             wanted = str(self._require_answer(resource, {"ask": "status"})["default_host"])
         for one in instance.hosts:
             if wanted.casefold() in (str(one.host), one.node.casefold(), dip_text(one).split("/")[0] or None):
+                return one
+        address = parse_address(wanted)
+        for one in instance.hosts:
+            if address is not None and address in map(parse_address, node_addresses(self.config, one)):
                 return one
         listed = ", ".join(f"{one.host} ({one.node})" for one in instance.hosts) or "none"
         raise Refused(_not_found(f"{instance.address} has no host {wanted!r}; its hosts are: {listed}."))
@@ -466,6 +533,7 @@ class NlbHandler(Handler):
             if state["state"] == "unknown":
                 state |= self._inferred_state(resource, one, desired, silent=participates)
             state |= {"id": int(one.host), "node": one.node, "dip": dip_text(one), "here": one.node == here}
+            state["status"] = status_of_host(state["state"]).value
             hosts.append(cast("NlbHostStatus", state))
         return {
             "cluster_ip": str(instance.address),
@@ -517,11 +585,20 @@ class NlbHandler(Handler):
         return answer
 
 
+def _is_draining(instance: NlbProperties, host: HostParameters) -> bool:
+    return instance.desired_state_of(host.node).host is HostAdminState.DRAINING
+
+
 def _scope(ports: str) -> RuleScope:
     scope = parse_scope(ports)
     if scope is None:
         raise BadArgument("{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.", ports=ports)
     return scope
+
+
+def _scope_of(command: str, ports: str) -> RuleScope:
+    """Return the rules that a control command selects. The commands for a whole host ignore ``ports``."""
+    return _scope(ports if command in RULE_COMMANDS else "all")
 
 
 def _not_found(message: str) -> Report:

@@ -6,6 +6,7 @@ import time
 from ipaddress import IPv4Address, ip_address
 from typing import TYPE_CHECKING, Final
 
+from clussvc.model.config import Config
 from clussvc.nlb.config.parameters import HostParameters, InterfaceAddress
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.config.properties import NlbProperties
@@ -26,7 +27,7 @@ _STATES: Final = {
 }
 
 
-def host_row(instance: NlbProperties, one: HostParameters) -> NlbHost:
+def host_row(config: Config, instance: NlbProperties, one: HostParameters) -> NlbHost:
     """Return one host with its desired state."""
     shares = [(f"weight:{each.scope.text()}", each.number) for each in one.weights]
     shares += [(f"handling:{each.scope.text()}", each.number) for each in one.handling]
@@ -34,6 +35,7 @@ def host_row(instance: NlbProperties, one: HostParameters) -> NlbHost:
         "node": one.node,
         "id": int(one.host),
         "dip": dip_text(one),
+        "node_addresses": node_addresses(config, one),
         "interface": instance.interface_on(one.node),
         "wish": instance.desired_state_of(one.node).host.value,
         "shares": shares,
@@ -142,6 +144,12 @@ def _mask(given: InterfaceAddress) -> str:
     if given.address.version == 6:
         return f"/{given.prefix}"
     return str(ip_address((0xFFFF_FFFF << (32 - given.prefix)) & 0xFFFF_FFFF))
+
+
+def node_addresses(config: Config, host: HostParameters) -> list[str]:
+    """Return the addresses of a host's node, by which commands can also select the host."""
+    node = config.node_named(host.node)
+    return [] if node is None else list(node.addresses)
 
 
 def dip_text(host: HostParameters) -> str:

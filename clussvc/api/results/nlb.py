@@ -18,6 +18,7 @@ class _Named(TypedDict):
 
 class NlbHost(_Host):
     dip: str
+    node_addresses: NotRequired[list[str]]
     interface: str
     wish: str
     shares: list[tuple[str, int]]
@@ -55,6 +56,7 @@ class NlbCluster(_Named):
 
 class NlbVerdict(_Host):
     status: int
+    stopped: NotRequired[bool]
 
 
 class NlbDeletion(_Named):
@@ -73,6 +75,7 @@ class _HostState(_Host):
 class NlbHostStatus(_HostState):
     dip: str
     here: bool
+    status: NotRequired[int]
     members: list[int]
     entered: int
     source: NotRequired[str]
@@ -185,6 +188,7 @@ class FarmRow(_Named):
     health: str
     headline: str
     serving: int
+    controls: NotRequired[list[str]]
     survives: NotRequired[int]
     tolerance: NotRequired[str]
     buckets: int

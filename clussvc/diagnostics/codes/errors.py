@@ -653,12 +653,14 @@ SHARES: Final = {
 LOAD_BALANCING: Final = {
     "balancer-mute no-facts": "The node's load-balancing host has not finished starting. Try again.",
     "balancer-not-here host-not-running": "The load-balancing resource is not online on that node.",
+    "command-not-stored": "A node without quorum cannot write a control command to its data directory.",
     "drain-cancelled": "Somebody started the host again while it was draining.",
     "filter-closed filter-table-invalid": "The packet filter was already closed, or has refused its rules.",
     "filter-unavailable": "The kernel does not let the node load the packet filter. The message has the remedy.",
     "host-ended host-failed host-not-ready": (
         "The process of the load-balancing host has exited, failed or not become ready."
     ),
+    "host-excluded": "The host cannot be started without quorum, because other nodes know a later change.",
     "host-not-found": "The load-balanced cluster has no such host.",
     "interface-covered interface-taken": (
         "Another XDP program or load-balanced cluster uses the interface, or one that is stacked on it."

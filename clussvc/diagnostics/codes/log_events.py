@@ -14,6 +14,11 @@ ALL: Final = {
     ),
     "admin.refused": "A caller's role did not permit a request.",
     "alerts.failed": "A bug keeps the node from deciding on alerts. Please report the traceback.",
+    "balancer.command-overruled": (
+        "A control command from the time without quorum gave way to one in the Raft log that takes less traffic."
+    ),
+    "balancer.command-stored": "A load-balancing host has taken a control command without quorum.",
+    "balancer.commands-unusable": "The file of the control commands that wait for quorum cannot be read or written.",
     "balancer.note": "A load-balancing host reports an event, such as a convergence.",
     "balancer.refused": "A load-balancing host has refused its configuration.",
     "balancer.report_failed": "The warning of a load-balancing host could not be stored, and is sent again.",

@@ -50,6 +50,7 @@ RULES: Final[tuple[Rule, ...]] = (
     overlap_problems.overlap_problems,
     overlap_problems.unprotected_disk_problems,
     autonomy_problems.unrecorded_failures,
+    autonomy_problems.stopped_hosts,
     client_networks.client_network_problems,
     node_problems.network_problems,
     type_problems.reported_problems,
@@ -82,6 +83,7 @@ _WITHOUT_QUORUM: Final = {
     group_problems.second_copy_problems,
     group_problems.suspension_problems,
     autonomy_problems.unrecorded_failures,
+    autonomy_problems.stopped_hosts,
     group_problems.readiness_problems,
     operation_problems.operation_problems,
 }

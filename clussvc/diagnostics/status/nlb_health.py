@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.diagnostics.rules.autonomy_problems import held_failures
+from clussvc.diagnostics.rules.autonomy_problems import held_failures, own_stopped_host
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
-from clussvc.groups.autonomy.observation import with_answering_hosts
+from clussvc.groups.autonomy.observation import with_answering_hosts, with_host_states
 from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
@@ -95,6 +95,8 @@ def _with_cut_off_hosts(config: Config, farm: Farm, statuses: Mapping[str, Statu
 
 def config_without_quorum(config: Config, view: LiveView, farm: Resource, statuses: Mapping[str, Status]) -> Config:
     """Return the configuration with what the hosts of an autonomous farm answer now, in place of the log's states."""
+    of_peers = [line for status in statuses.values() for line in status.get("host_states", ())]
+    config = with_host_states(config, {farm.id: of_peers})
     config = with_answering_hosts(config, view, [node for node, status in statuses.items() if "hosts" in status])
     hosts = []
     for host in resource_instances(config, farm):
@@ -119,13 +121,19 @@ def farm_row_without_quorum(
     ]
     if not farm.serving():
         row = unknown_farm_row(config, farm, here)  # The hosts that this node does not reach may be serving.
-        return {**row, "problems": [*failures, *row["problems"]]}
+        known = farm_row(config, farm, {node.casefold(): status for node, status in statuses.items()})
+        hosts = [
+            answered if "hosts" in statuses.get(answered["node"], {}) else unknown
+            for answered, unknown in zip(known["hosts"], row["hosts"], strict=True)
+        ]
+        stopped = [_problem_row(problem) for problem in own_stopped_host(farm.problems, here)]
+        return {**row, "hosts": hosts, "problems": [*failures, *stopped, *row["problems"]]}
     row = farm_row(config, farm, {node.casefold(): status for node, status in statuses.items()})
     problem: FarmProblemRow = {
         "code": "nlb-without-quorum",
         "health": "degraded",
         "node": here,
-        "cause": f"{here} has no quorum, so it can change nothing, and counts only the hosts that it reaches.",
+        "cause": f"{here} has no quorum, so it controls only its own host, and counts only the hosts that it reaches.",
         "next_step": "See what is missing: cluster status",
     }
     return {**row, "health": FarmHealth.DEGRADED.value, "problems": [problem, *failures, *row["problems"]]}

@@ -2,22 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from clussvc.groups.autonomy.permits import own_instances
 from clussvc.model.config import Config
-from clussvc.model.ids import GroupId
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
 from clussvc.nlb.balancers import is_stopped_host
+from clussvc.nlb.host_commands import with_host_lines
+from clussvc.state.instances import resource_instances
 from clussvc.state.result import all_offline, with_groups, with_node, with_resources
+
+
+def with_host_states(config: Config, lines_by_farm: Mapping[ResourceId, Sequence[str]]) -> Config:
+    """Return the configuration with ``HostStates`` lines that the log does not have."""
+    changed = []
+    for key, lines in lines_by_farm.items():
+        farm = config.resources.get(key)
+        if farm is not None and lines:
+            changed += [with_host_lines(resource, lines) for resource in (farm, *resource_instances(config, farm))]
+    return with_resources(config, changed) if changed else config
 
 
 def with_held_instances(config: Config, view: LiveView) -> Config:
     """Return the configuration in which the node owns the instances that it holds, with their local states."""
+    config = with_host_states(config, view.host_states)
     resources = []
     groups = {}
     for key, held in view.held.items():
@@ -62,6 +75,7 @@ def online_instances(config: Config, view: LiveView) -> list[Group]:
 
 def serving_since(config: Config, view: LiveView, now_ms: int) -> dict[GroupId, int]:
     """Return the time since which each autonomous instance has been serving on this node."""
+    config = with_host_states(config, view.host_states)
     since = {}
     for instance in online_instances(config, view):
         held = [resource for resource in config.resources_of(instance.id) if resource.id in view.held]

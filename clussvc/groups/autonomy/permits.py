@@ -3,11 +3,13 @@
 A node's stored configuration may be old. It therefore asks its peers for a *permit*, stores the newest one, and obeys
 it until its own configuration has caught up. A permit only ever takes resources away. So does the roster of a farm,
 which also reaches a node that can ask nobody.
+
+A host that the permit leaves out only because of a control command can be started on its own node.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -15,7 +17,9 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause
-from clussvc.nlb.balancers import is_stopped_host
+from clussvc.nlb.balancers import commanded_state
+from clussvc.nlb.config.properties import TYPE_NAME, read_properties
+from clussvc.nlb.control import AdminState, HostAdminState
 from clussvc.nlb.roster import Roster
 from clussvc.state.instances import possible_nodes
 
@@ -33,12 +37,22 @@ class Exclusion:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class StoppedHost:
+    """A farm's host that a permit leaves out only because it was stopped, drained or suspended."""
+
+    resource: str
+    farm: str
+    state: HostAdminState
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Permit:
     """The resources that one node may run without quorum, as of one position in the replicated log."""
 
     generation: int = 0
     index: int = 0
     resources: tuple[str, ...] = ()
+    stopped: tuple[StoppedHost, ...] = ()
     exclusions: tuple[Exclusion, ...] = ()
     """What is known from later positions."""
 
@@ -52,6 +66,21 @@ class Permit:
         if any(found.resource == resource and found.roster.position > applied for found in self.exclusions):
             return True
         return self.position > applied and resource not in self.resources
+
+    def barred_farms(self, config: Config, index: int, node: NodeId) -> set[ResourceId]:
+        """Return the farms whose host must not run on a node that has applied ``index``."""
+        applied = config.quorum.generation, index
+        farms = set()
+        for instance in own_instances(config, node):
+            for resource in config.resources_of(instance.id):
+                if resource.type == TYPE_NAME and resource.instance_of and self.bars(resource.id, applied):
+                    farms.add(resource.instance_of)
+        return farms
+
+    def allowing(self, farms: Collection[str]) -> Permit:
+        """Return the permit after the node's hosts of these farms were started locally."""
+        started = [host.resource for host in self.stopped if host.farm in farms]
+        return replace(self, resources=(*self.resources, *started))
 
     def updated(self, other: Permit) -> Permit:
         """Return the newer permit, with the exclusions that are newer still."""
@@ -98,11 +127,32 @@ def conclude(stored: Permit, answers: Iterable[PeerAnswer]) -> PeersConsulted:
 def permit_for(config: Config, index: int, node: NodeId) -> Permit:
     """Return the permit of a node."""
     resources = []
+    stopped = []
     for instance in own_instances(config, node):
         for resource in config.resources_of(instance.id):
-            if resource.persistent_state and not is_stopped_host(resource, config.node_name(node)):
+            if not resource.persistent_state:
+                continue
+            state = commanded_state(resource, config.node_name(node))
+            if state is HostAdminState.STARTED:
                 resources.append(resource.id)
-    return Permit(generation=config.quorum.generation, index=index, resources=tuple(resources))
+            else:
+                stopped.append(StoppedHost(resource=resource.id, farm=resource.instance_of or "", state=state))
+    return Permit(generation=config.quorum.generation, index=index, resources=tuple(resources), stopped=tuple(stopped))
+
+
+def logged_host_state(config: Config, index: int, permit: Permit, farm: ResourceId, node: NodeId) -> AdminState | None:
+    """Return the newest state of its host that a node knows from the log or its permit; None if it is no host."""
+    resource, name = config.resources.get(farm), config.node_name(node)
+    properties = None if resource is None else read_properties(resource.private)[0]
+    if properties is None or properties.host(name) is None:
+        return None
+    state = properties.desired_state_of(name)
+    if farm not in permit.barred_farms(config, index, node):
+        return state
+    for host in permit.stopped:
+        if host.farm == farm and permit.position > (config.quorum.generation, index):
+            return replace(state, host=host.state)
+    return replace(state, host=HostAdminState.STOPPED) if state.is_started else state
 
 
 def roster_for(config: Config, index: int, farm: ResourceId) -> Roster:

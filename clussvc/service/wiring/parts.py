@@ -50,6 +50,7 @@ from clussvc.service.wiring.type_workers import TypeWorkers
 from clussvc.service.workers.forced_quorum import ForcedQuorumRecorder
 from clussvc.service.workers.gap_filler import GAP_TOPIC, GapFiller
 from clussvc.service.workers.health_probe import HealthProber, count_processes, others_can_write
+from clussvc.service.workers.host_commands import HostCommandKeeper
 from clussvc.service.workers.permits import PERMIT_TOPIC, PermitKeeper
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife
@@ -205,13 +206,18 @@ class Parts:
         )
 
     def _open_permits(self) -> None:
+        is_reverted = bool(self.data.rollback.reverted_reason)
         self.permits: PermitKeeper = PermitKeeper(
             self._node,
             self._node_config.data / "permit.json",
             tls=lambda: self.network.announcer.tls,
             is_member=self._is_member,
             notify=self.runtime.inbox.put,
-            is_reverted=bool(self.data.rollback.reverted_reason),
+            started_farms=lambda: self.host_commands.started_farms(),
+            is_reverted=is_reverted,
+        )
+        self.host_commands: HostCommandKeeper = HostCommandKeeper(
+            self.backend, self._node_config.data / "host-commands.json", self.permits.permit, is_reverted=is_reverted
         )
         if self.data.stored is not None:
             self.permits.update_config(*self.data.stored)
@@ -308,6 +314,7 @@ class Parts:
                 fencing=self.fencing.devices,
                 force_quorum=force_quorum,
                 heartbeats=self.network.heartbeats,
+                host_commands=self.host_commands,
                 inspector=self.types.inspector,
                 type_problems=self.types.problems,
                 issuer=self._issuer,

@@ -10,7 +10,8 @@ import json
 import ssl
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -46,6 +47,7 @@ class PermitKeeper:
         tls: Callable[[], ssl.SSLContext],
         is_member: Callable[[], bool],
         notify: Callable[[PeersConsulted], None],
+        started_farms: Callable[[], Collection[str]],
         is_reverted: bool = False,
     ) -> None:
         """A node that was reverted to a snapshot or a backup starts nothing before it has been a member again."""
@@ -54,6 +56,7 @@ class PermitKeeper:
         self._tls = tls
         self._is_member = is_member
         self._notify = notify
+        self._started_farms = started_farms
         self._applied: tuple[int, Config] | None = None
         self._stored = None if is_reverted else _read(path)
         self._written = self._stored
@@ -71,6 +74,10 @@ class PermitKeeper:
         """Let the thread end, without waiting for its queries."""
         self._stopping = True
         self._changed.set()
+
+    def permit(self) -> Permit:
+        """Return the newest permit that this node knows."""
+        return self._stored or Permit()
 
     def update_config(self, index: int, config: Config) -> None:
         """Note a new configuration. Does not block."""
@@ -146,7 +153,7 @@ class PermitKeeper:
         """Obey the permit from now on. If it cannot be written, the next call tries again."""
         self._stored = permit
         written = self._written
-        if written is not None and (permit.resources, permit.exclusions) == (written.resources, written.exclusions):
+        if written is not None and written == replace(permit, generation=written.generation, index=written.index):
             return
         try:
             replace_file(self._path, json.dumps(to_json(permit)).encode(), mode=0o600, durable=True)
@@ -168,7 +175,7 @@ class PermitKeeper:
         if withdrawn:
             log.warning("permit.withdrawn", resources=withdrawn, because="a peer has a newer configuration")
         self._keep(consulted.permit)
-        self._notify(consulted)
+        self._notify(replace(consulted, permit=consulted.permit.allowing(self._started_farms())))
 
     def _consult(self, config: Config) -> None:
         if self._stored is None or self._is_member():

@@ -29,6 +29,12 @@ def wait_served_by(farm, *names):
     eventually(lambda: set(farm.answers(60)) == set(names), f"only {names} answer", timeout_s=60)
 
 
+def boot(farm, node):
+    """Boot a crashed machine, and wait only until its service answers."""
+    farm.restart(node)
+    eventually(lambda: farm.states(node), f"{node.name} answers", timeout_s=60)
+
+
 def test_the_last_host_serves_restarts_and_reboots(farm):
     last = farm.lab[1]
     wait_served_by(farm, *HOSTS)
@@ -58,6 +64,45 @@ def test_the_last_host_serves_restarts_and_reboots(farm):
     eventually(lambda: farm.health(last)["health"] == "ok", "the log knows that all serve", timeout_s=60)
     wait_served_by(farm, *HOSTS)
     assert (farm.host_process(last), server_of(last)) == processes
+
+
+def test_the_last_host_takes_commands_and_the_log_catches_up(farm):
+    last, second, third = farm.lab.nodes
+    farm.nlb("drainstop", f"{FARM}:{last.address}", "/wait:60")
+    second.crash()
+    third.crash()
+    eventually(lambda: "has no quorum" in farm.nlb_output("health", on=last), "quorum is lost")
+    assert "is stopped" in farm.nlb("drainstop")
+
+    farm.nlb("start")
+    wait_served_by(farm, "NODE1")
+    farm.nlb("stop")
+    wait_served_by(farm, None)
+    assert farm.states(last)["NODE1"] == "stopped"
+
+    last.crash()
+    boot(farm, last)
+    assert farm.states(last)["NODE1"] == "stopped"
+    farm.nlb("start")  # At once, as in a boot script.
+    wait_served_by(farm, "NODE1")
+    last.crash()
+    farm.restart(last)
+    wait_served_by(farm, "NODE1")
+    host = farm.host_process(last)
+
+    farm.restart(third)
+    boot(farm, second)
+    eventually(lambda: farm.health(second)["health"] == "ok", "the log knows that all serve", timeout_s=60)
+    wait_served_by(farm, *HOSTS)
+    assert farm.host_process(last) == host
+    assert "given on NODE1 without quorum" in second.cluster("events").stdout
+    assert "balancer.command-overruled" not in last.log.read_text()
+
+    farm.nlb("stop", f"{FARM}:NODE3")
+    third.crash()
+    boot(farm, third)
+    farm.nlb("start", FARM, on=third)  # It selects all hosts, so it has to wait for the admission.
+    wait_served_by(farm, *HOSTS)
 
 
 def test_a_host_that_was_evicted_while_down_learns_it_without_quorum(farm):

@@ -90,15 +90,14 @@ function share(farm, rule) {
 }
 
 function hostRow(farm, host) {
-  const known = farm.health !== "unknown";
-  const hasQuorum = known && !farm.problems.some(({ code }) => code === "nlb-without-quorum");
+  const known = farm.health !== "unknown" || host.state !== "unknown";
   return [
     nodeLink(host.node),
     hostState(host),
     known ? (host.serving ? "Yes" : "No") : none("Unknown"),
     host.rules.map((each) => share(farm, each)),
     host.connections?.toLocaleString("en"),
-    hasQuorum && hostActions(farm, host),
+    farm.controls.includes(host.node) && hostActions(farm, host),
   ];
 }
 

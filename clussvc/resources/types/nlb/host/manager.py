@@ -238,7 +238,8 @@ class NlbHostManager:
         if question["ask"] != "claim":
             try:
                 status = self.ask(resource, {"ask": "status"})
-                return {"status": {key: value for key, value in status.items() if key not in ("events", "history")}}
+                brief = {key: value for key, value in status.items() if key not in ("events", "history")}
+                return {"status": brief | {"host_states": self._access.view().host_states.get(resource, ())}}
             except ClusterError as error:
                 return {"status": {}, "detail": error.message}
         here = local_nlb_resources(self._local_config(), self._access.node_id())
@@ -247,7 +248,8 @@ class NlbHostManager:
         return {"verdict": verdict.value}
 
     def _local_config(self) -> Config:
-        return with_held_instances(self._access.config(), self._access.view())
+        view = self._access.view()  # First, because a stored command is dropped once the configuration has it.
+        return with_held_instances(self._access.config(), view)
 
     def _run(self) -> None:
         last_live: object = None
@@ -257,7 +259,7 @@ class NlbHostManager:
             # Read the index first, so that a change made meanwhile ends the wait below.
             self._needed.clear()
             view = self._access.view()
-            live = (view.held, view.heard, is_current(view)) if view.held else None
+            live = (view.host_states, (view.held, view.heard, is_current(view)) if view.held else None)
             try:
                 config = self._access.config()
             except ClusterError:
