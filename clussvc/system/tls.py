@@ -1,8 +1,11 @@
-"""TLS settings for the whole product: version 1.3, certificates from the cluster's own authority (CA).
+"""TLS settings for the whole product. Every client gets its context here, so none depends on Python's defaults.
 
-A certificate must be signed by the authority, but its validity dates are not checked when connecting. Nodes do not need
-synchronized clocks, and a node with a wrong clock (a dead battery, a start in 1970) must still reach the others. The
-peer's identity is a URI in its certificate, so host names are not checked.
+Within the cluster, connections use version 1.3 and certificates from the cluster's own authority (CA). A certificate
+must be signed by the authority, but its validity dates are not checked when connecting. Nodes do not need synchronized
+clocks, and a node with a wrong clock (a dead battery, a start in 1970) must still reach the others. The peer's identity
+is a URI in its certificate, so host names are not checked.
+
+Other systems are verified as curl verifies them; see ``external_context``.
 """
 
 from __future__ import annotations
@@ -25,6 +28,21 @@ def client_context() -> ssl.SSLContext:
     context = _new(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_REQUIRED
+    return context
+
+
+def external_context(*, verify: bool = True) -> ssl.SSLContext:
+    """Return a client context for a server outside the cluster. The caller must still load the trusted authorities.
+
+    It checks the chain, the dates and the host name, and may trust an intermediate authority. Unlike
+    ``ssl.create_default_context``, it does not enforce RFC 5280 strictly, which would refuse an authority from a plain
+    ``openssl req -x509`` for its missing key usage.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
+    if not verify:
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     return context
 
 

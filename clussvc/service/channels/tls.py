@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import ssl
 
+from clussvc.system.tls import external_context
+
 
 def verifying_context(ca_file: str) -> ssl.SSLContext:
     """Return a context that trusts the system's certificate authorities and those in NotifyCaFile."""
-    context = ssl.create_default_context()
+    context = external_context()
+    context.load_default_certs()
     try:
         if ca_file:
             context.load_verify_locations(ca_file)

@@ -28,6 +28,7 @@ from clussvc.consensus.devices.stores.connecting import connect_to_any
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness_url import StoreLocation
 from clussvc.system.connection_table import shut_down
+from clussvc.system.tls import external_context
 
 TIMEOUT_S: Final = 2.5
 """Default deadline of one request, including its second attempt."""
@@ -204,9 +205,8 @@ class Transport:
 
     def _tls_context(self) -> ssl.SSLContext:
         if self._fingerprint:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context = external_context(verify=False)
             context.minimum_version = ssl.TLSVersion.TLSv1_3
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
             return context
         ca_file = self._location.ca_file
         try:
@@ -243,4 +243,9 @@ class Transport:
 @lru_cache(maxsize=4)
 def _verifying_context(ca_file: str, modified_ns: int) -> ssl.SSLContext:
     """Return the context for a version of a CA file, or for the system's authorities, which are slow to load."""
-    return ssl.create_default_context(cafile=ca_file or None)
+    context = external_context()
+    if ca_file:
+        context.load_verify_locations(ca_file)
+    else:
+        context.load_default_certs()
+    return context

@@ -121,12 +121,12 @@ class HttpCheck(TcpCheck):
 
     @functools.cached_property
     def _tls(self) -> ssl.SSLContext:
-        import ssl
+        from clussvc.system.tls import external_context
 
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         if not self.values["VerifyCertificate"]:
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        elif path := str(self.values["CaFile"]):
+            return external_context(verify=False)
+        context = external_context()
+        if path := str(self.values["CaFile"]):
             try:
                 with GuardedPath(path).open("rb") as file:
                     context.load_verify_locations(f"/proc/self/fd/{file.fileno()}")
