@@ -21,11 +21,19 @@ PORT = 4566
 TABLE, SECOND_TABLE = "rtb-0a1b2c3d", "rtb-0e4f5a6b"
 OVERLAY, ELASTIC = "192.168.100.10", "203.0.113.10"
 STATUS = {"AuthFailure": 401, "UnauthorizedOperation": 403, "DryRunOperation": 412, "RequestLimitExceeded": 503}
-OPEN_SOCKET = f"""
-import socket
-listener = socket.create_server(("", {PORT}))
+OPEN_SOCKET = """
+import socket, sys
+listener = socket.create_server(("", int(sys.argv[1])))
 socket.send_fds(socket.socket(fileno=0), [b"."], [listener.fileno()])
 """
+
+
+def listener_in(enter, port):
+    """Return a listening socket on the machine for which ``enter`` builds command lines."""
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        subprocess.run(enter(sys.executable, "-IS", "-c", OPEN_SOCKET, str(port)), stdin=theirs, check=True)
+        return socket.socket(fileno=socket.recv_fds(ours, 1, 1)[1][0])
 
 
 class Refused(Exception):
@@ -82,10 +90,7 @@ class FakeEc2:
 
     def listen_in(self, enter):
         """Serve on the machine for which ``enter`` builds command lines."""
-        ours, theirs = socket.socketpair()
-        with ours, theirs:
-            subprocess.run(enter(sys.executable, "-IS", "-c", OPEN_SOCKET), stdin=theirs, check=True)
-            self.listen_on(socket.socket(fileno=socket.recv_fds(ours, 1, 1)[1][0]))
+        self.listen_on(listener_in(enter, PORT))
         return self
 
     def listen_on(self, listener):

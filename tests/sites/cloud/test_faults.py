@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 
 import pytest
 
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from tests.adapters.resources.conftest import marked
+from tests.private_authority import private_authority
 from tests.sites.cloud.conftest import OWN_ADDRESS, WAIT_S
-from tests.sites.cloud.fake_ec2 import ELASTIC, OVERLAY, PORT, SECOND_TABLE, TABLE, FakeEc2, lab_interfaces
+from tests.sites.cloud.fake_ec2 import ELASTIC, OVERLAY, PORT, SECOND_TABLE, TABLE, FakeEc2, lab_interfaces, listener_in
 from tests.waiting import wait_until
 
 API = {"ApiEndpoint": f"http://127.0.0.1:{PORT}"}
@@ -115,6 +117,18 @@ def test_a_node_without_botocore_or_credentials_names_the_remedy(machine, ec2):
     assert "has no AWS credentials: attach an IAM role" in machine.ready(ROUTE, environment=without)
     assert "are unusable" in machine.ready(ROUTE, environment=without | {"AWS_ACCESS_KEY_ID": "testing"})
     assert ec2.calls == []
+
+
+def test_an_endpoint_may_have_a_certificate_from_a_private_authority(machine, tmp_path):
+    ca_file, context = private_authority(tmp_path)
+    (tmp_path / "config").write_text(f"[default]\nca_bundle = {ca_file}\n")
+    values = {**ROUTE, "ApiEndpoint": f"https://127.0.0.1:{PORT}"}
+
+    with closing(FakeEc2(lab_interfaces(OWN_ADDRESS))) as fake:
+        fake.listen_on(context.wrap_socket(listener_in(machine.holder.enter, PORT), server_side=True))
+
+        assert "ca_bundle" in machine.ready(values)
+        assert machine.ready(values, environment=os.environ | {"AWS_CONFIG_FILE": str(tmp_path / "config")}) == ""
 
 
 def test_one_missing_table_degrades_the_address(machine, ec2):

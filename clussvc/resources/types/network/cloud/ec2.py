@@ -10,6 +10,7 @@ import functools
 from typing import Any, Final
 
 from clussvc.plugin import masking
+from clussvc.resources.types.network.cloud import instance_role
 from clussvc.resources.types.network.cloud.provider import Fault, ProviderError
 from clussvc.resources.types.network.cloud.settings import CloudSettings
 
@@ -62,6 +63,7 @@ class Ec2:
 
         session = Session()
         session.register_component("data_loader", _loader())
+        instance_role.allow_slow_service(session, self._timeout_s)
         config = Config(
             retries={"total_max_attempts": 1, "mode": "standard"},
             connect_timeout=min(CONNECT_TIMEOUT_S, self._timeout_s),
@@ -78,7 +80,7 @@ class Ec2:
 
         kind, api = type(error).__name__, self._settings.endpoint or f"the EC2 API of {self._settings.region}"
         if isinstance(error, exceptions.NoCredentialsError):
-            return ProviderError(Fault.DENIED, f"this node has no AWS credentials: {_CREDENTIALS_REMEDY}")
+            return _missing_credentials()
         if isinstance(
             error, exceptions.PartialCredentialsError | exceptions.ProfileNotFound | exceptions.ConfigParseError
         ):
@@ -88,12 +90,26 @@ class Ec2:
                 Fault.UNAVAILABLE, f"the AWS credentials cannot be fetched ({kind}): check their source"
             )
         if isinstance(error, exceptions.SSLError):
-            return ProviderError(Fault.UNAVAILABLE, f"TLS to {api} failed: check ApiEndpoint and the trusted CAs")
+            remedy = "check ApiEndpoint, and name a private CA as ca_bundle in root's ~/.aws/config"
+            return ProviderError(Fault.UNAVAILABLE, f"TLS to {api} failed: {remedy}")
         return ProviderError(
             Fault.UNAVAILABLE,
             f"{api} did not answer {action} ({kind}): check Region and ApiEndpoint, and that this node has a route to"
             " the API, such as a VPC endpoint",
         )
+
+
+def _missing_credentials() -> ProviderError:
+    """Return a lasting fault only if the instance is known to have no role."""
+    from botocore.session import Session
+
+    if instance_role.is_absent(Session()):
+        return ProviderError(Fault.DENIED, f"this node has no AWS credentials: {_CREDENTIALS_REMEDY}")
+    return ProviderError(
+        Fault.UNAVAILABLE,
+        "the instance metadata service has not provided AWS credentials: if that lasts, check the IAM role, and that"
+        " no firewall, proxy or busy client is in the way",
+    )
 
 
 def api_error(action: str, code: str, message: str, status: int) -> ProviderError:
