@@ -7,6 +7,7 @@ discarded. An agent that hangs or prints endlessly therefore costs no more than 
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import re
 import shutil
@@ -33,6 +34,11 @@ _TIMESTAMP: Final = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\s+")
 _ERROR_PREFIX: Final = re.compile(r"^(?:ERROR|CRITICAL)(?::root)?:\s*")
 _BOILERPLATE: Final = ("Please use '-h' for usage", "validate-all failed")
 """Lines that the fence-agents library adds to every error."""
+_AS_PACEMAKER: Final = {"PCMK_service": "pacemaker-fenced"}
+"""Turns off the timeouts of the fence-agents library. Unlike a parameter, it can be given to any agent."""
+_REPLY_TIMEOUTS: Final = ("login_timeout", "shell_timeout")
+_NEED_POWER_TIMEOUT: Final = ("fence_compute",)
+"""Agents that report a failure at once if that timeout is off (fence-agents 4.12)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,6 +93,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     Raises ClusterError: ``agent-not-found``, ``agent-failed`` if it cannot be started, ``agent-timeout``.
     """
     path = find_agent(agent)
+    parameters, variables = _without_short_timeouts(agent, parameters, timeout_ms)
     given = "".join(f"{name}={value}\n" for name, value in parameters.items()).encode("utf-8", "surrogateescape")
     # The service may have real-time priority, which its children must not inherit.
     ordinary = shutil.which("chrt")
@@ -100,7 +107,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
             start_new_session=True,
             close_fds=True,
             # Use the C locale, because the output of the agent and its helpers is parsed as well as displayed.
-            env={**os.environ, "LC_ALL": "C", "LANGUAGE": ""},
+            env={**os.environ, **variables, "LC_ALL": "C", "LANGUAGE": ""},
         )
     except OSError as error:
         raise ClusterError("agent-failed", f"fence agent {path} cannot be started: {error.strerror}") from error
@@ -125,6 +132,23 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
         truncated=OUTPUT_BYTES_MAX in (len(output), len(errors)),
         secrets=tuple(_secrets_in(parameters)),
     )
+
+
+def _without_short_timeouts(
+    agent: str, parameters: Mapping[str, str], timeout_ms: int
+) -> tuple[Mapping[str, str], Mapping[str, str]]:
+    """Return the parameters and the environment variables with which an agent may use all of ``timeout_ms``.
+
+    By default, agents wait only 3 to 5 s for a reply. Pacemaker turns that off, so configurations rarely raise it. It
+    thereby also overrides the timeouts that an administrator has set, which apply here.
+    """
+    if "disable_timeout" in parameters:
+        return parameters, {}
+    has_own_timeout = any(name in parameters for name in ("power_timeout", *_REPLY_TIMEOUTS))
+    if not has_own_timeout and agent.rpartition("/")[2] not in _NEED_POWER_TIMEOUT:
+        return parameters, _AS_PACEMAKER
+    defaults = dict.fromkeys(_REPLY_TIMEOUTS, str(math.ceil(timeout_ms / 1000)))
+    return {**defaults, **parameters}, {}
 
 
 def _secrets_in(parameters: Mapping[str, str]) -> Iterator[str]:
