@@ -130,17 +130,14 @@ def test_a_monitor_that_was_running_before_uses_sysrq(pair):
     assert "sysrq: Resetting" in (machine.directory / "console.log").read_text(errors="replace")
 
 
-def test_status_reports_a_watchdog_that_is_missing_after_a_reboot(pair):
+def test_softdog_returns_after_a_reboot(pair):
     first, second = pair.machines
 
-    def is_reported():
-        return "NODE2 can no longer self-fence by watchdog" in cluster(first, "status", succeeds=None)
-
     second.boot()
-    wait_for(is_reported, "status reports the loss")
-    second.check("modprobe softdog")
-    wait_for(lambda: not is_reported(), "the problem is over")
-    assert watchdog(second) == ["active", "19"]
+
+    wait_for(lambda: "softdog" in second.check("cat /proc/modules"), "the service has loaded the module")
+    wait_for(lambda: watchdog(second) == ["active", "19"], "the watchdog is armed")
+    assert "can no longer self-fence" not in cluster(first, "status", succeeds=None)
 
 
 def test_a_clean_stop_disarms_the_watchdog_and_a_hang_does_not(pair):

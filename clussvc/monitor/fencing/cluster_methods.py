@@ -107,7 +107,7 @@ class ClusterMethods:
                 problems.append(error.message)
             except OSError as error:
                 problems.append(f"the use of {device} cannot be recorded in {self._run_dir} ({error.strerror})")
-        none = "it has no watchdog; add one, or load the module softdog now and at every boot"
+        none = "it has no watchdog; add one, or run 'modprobe softdog'"
         raise ClusterError("watchdog-unusable", "; ".join(problems) or none)
 
     def _try(self, device: Path, timeout_s: int, *, keep: bool) -> Watchdog:

@@ -6,6 +6,7 @@ that it is idle and can be stopped.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,10 +14,12 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.monitor.fencing.watchdog import Watchdog
+from clussvc.system.process.programs import run_tool
 
 INITIAL_NAMESPACES: Final = {"pid": "pid:[4026531836]", "user": "user:[4026531837]"}
 """The kernel gives these fixed numbers (linux/proc_ns.h)."""
 SOFTDOG: Final = "Software Watchdog"
+MODPROBE_TIMEOUT_S: Final = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +56,19 @@ class Machine:
         """Return the watchdog devices. softdog comes last, because it depends on a working kernel."""
         devices = [self.root / "dev" / entry.name for entry in self.root.glob("sys/class/watchdog/watchdog*")]
         return sorted(devices, key=lambda device: (self._attribute(device, "identity") == SOFTDOG, device))
+
+    def is_first_watchdog(self, device: Path) -> bool:
+        """Return whether a machine's only watchdog would have this name."""
+        return device in (self.root / "dev/watchdog", self.root / "dev/watchdog0")
+
+    def load_softdog(self) -> None:
+        """Load the module softdog if the machine has no watchdog. A failure shows as a device that is still missing.
+
+        Ubuntu's kernels blacklist the module. systemd then skips it in ``modules-load.d``, but modprobe loads it.
+        """
+        if not self.watchdogs():
+            with contextlib.suppress(OSError, ClusterError):
+                run_tool([str(self.root / "sbin/modprobe"), "softdog"], MODPROBE_TIMEOUT_S)
 
     def watchdog_problem(self, device: Path) -> str:
         """Return why the device must not be opened, or an empty string."""

@@ -46,7 +46,9 @@ class SelfFencing:
         self._machine = machine
         self._execute = execute
         self.of_file = FileMethods(file.self_fence, clock)
-        self._of_cluster = ClusterMethods(machine, file.run, clock, _obstacle(file, machine))
+        obstacle = _obstacle(file, machine)
+        self._of_cluster = ClusterMethods(machine, file.run, clock, obstacle)
+        self._may_load_softdog = not obstacle
         self._lock = threading.Lock()
         """Guards the devices and the setting."""
         self._config: Config | None = None
@@ -63,6 +65,9 @@ class SelfFencing:
             self.update_config(config)
         self._follow()
         threading.Thread(target=self._run, name="self-fencing", daemon=True).start()
+        for method in self.of_file.methods:
+            if method.kind == "watchdog" and self._machine.is_first_watchdog(method.device):
+                self._load_softdog()
         return self.of_file.open(timing)
 
     def stop(self, *, disarm: bool) -> None:
@@ -104,11 +109,23 @@ class SelfFencing:
             config = self._config
             setting = config.self_fencing if config and may_arm else ""
             kinds = () if self.of_file.methods else METHODS_OF_SETTING.get(setting, ())
+            if "watchdog" in kinds and self._has_had_watchdog():
+                self._load_softdog()
             before = self._of_cluster.armed
             self._of_cluster.use(kinds, watchdog_timeout_s(config) if config else WATCHDOG_S_MIN)
             self._setting = setting
             if self._of_cluster.armed != before:
                 log.info("fence.methods", **self._describe(self._of_cluster.armed))
+
+    def _has_had_watchdog(self) -> bool:
+        own = self._config.nodes.get(self._node) if self._config else None
+        return own is not None and "watchdog" in (*own.self_fence_methods, *own.self_fence_lost)
+
+    def _load_softdog(self) -> None:
+        """Replace a watchdog that has not returned after a reboot. Each process tries that once."""
+        if self._may_load_softdog:
+            self._may_load_softdog = False
+            self._machine.load_softdog()
 
     def _report(self) -> None:
         """Propose this node's methods if the configuration has others. The next check repeats a failed proposal."""

@@ -76,6 +76,15 @@ class Bench:
         service.open(config, config.timing)
         return service
 
+    def unload_watchdog(self):
+        """Remove the device, and install a modprobe that records its arguments and brings the device back."""
+        (self.root / SYSFS).rename(self.root / "unloaded")
+        modprobe = self.root / "sbin/modprobe"
+        modprobe.parent.mkdir()
+        modprobe.write_text(f'#!/bin/sh\ncd {self.root}; echo "$@" >>modprobe.log; mv unloaded {SYSFS}\n')
+        modprobe.chmod(0o755)
+        (self.root / "modprobe.log").touch()
+
     def read(self, path=f"{SYSFS}/state"):
         return (self.root / path).read_text()
 
@@ -165,6 +174,57 @@ def test_a_removed_device_is_reported(bench):
     bench.start(ON)
     shutil.rmtree(bench.root / SYSFS)
     wait_until(lambda: bench.reports and bench.reports[-1].methods == ("sysrq",), "the loss is reported")
+
+
+def with_history(**fields):
+    return replace(ON, nodes={1: replace(NODE, **fields)})
+
+
+@pytest.mark.parametrize("field", ["self_fence_methods", "self_fence_lost"])
+def test_a_node_that_had_a_watchdog_loads_softdog_after_a_reboot(bench, field):
+    bench.unload_watchdog()
+    service = bench.start(with_history(**{field: ("watchdog",)}))
+    assert service.answer({})["methods"] == ["sysrq", "watchdog"]
+    assert bench.read("modprobe.log") == "softdog\n"
+
+
+def test_softdog_is_tried_only_once(bench):
+    bench.unload_watchdog()
+    shutil.rmtree(bench.root / "unloaded")
+    config = with_history(self_fence_methods=("watchdog",))
+    service = bench.start(config)
+    service.update_config(replace(config, self_fencing="watchdog"))
+    wait_until(lambda: service.answer({})["setting"] == "watchdog", "the node has looked again")
+    assert bench.read("modprobe.log") == "softdog\n"
+
+
+@pytest.mark.parametrize(
+    ("config", "changes"),
+    [
+        (with_history(self_fence_methods=("sysrq",)), {}),
+        (replace(with_history(self_fence_methods=("watchdog",)), self_fencing="sysrq"), {}),
+        (with_history(self_fence_methods=("watchdog",)), {"addresses": ("127.0.0.2",)}),
+    ],
+    ids=["never had one", "not wanted", "shared machine"],
+)
+def test_other_nodes_load_no_module(bench, config, changes):
+    bench.unload_watchdog()
+    bench.start(config, **changes).answer({"test": "auto"})
+    assert not bench.read("modprobe.log")
+
+
+def test_softdog_is_not_added_to_another_watchdog(bench):
+    bench.unload_watchdog()
+    shutil.copytree(bench.root / "unloaded", bench.root / SYSFS)
+    bench.start(with_history(self_fence_methods=("watchdog",)))
+    assert not bench.read("modprobe.log")
+
+
+@pytest.mark.parametrize(("device", "loaded"), [("dev/watchdog", "softdog\n"), ("dev/watchdog1", "")])
+def test_softdog_is_loaded_for_the_first_watchdog_in_the_node_file(bench, device, loaded):
+    bench.unload_watchdog()
+    bench.start(OFF, self_fence=(f"watchdog:{bench.root / device}",))
+    assert bench.read("modprobe.log") == loaded
 
 
 def test_the_service_fences_by_sysrq(bench):

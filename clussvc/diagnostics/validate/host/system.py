@@ -172,7 +172,7 @@ def watchdog_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     daemons = [each for each in WATCHDOG_DAEMONS if each in units and units[each].active]
     if not facts.platform.watchdog:
         text = f"There is no watchdog at {device}."
-        remedy = "Add a hardware or virtual watchdog, or load the module softdog at boot. A fence device also works."
+        remedy = "Add a hardware or virtual watchdog, or run 'modprobe softdog'. A fence device also works."
     elif _first_name(facts.platform.systemd_watchdog) == _first_name(device):
         text = f"systemd holds the watchdog {device}, so the cluster cannot use it."
         remedy = "Set RuntimeWatchdogSec=0 in /etc/systemd/system.conf or its drop-in, and run: systemctl daemon-reexec"
