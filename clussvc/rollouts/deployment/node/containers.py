@@ -14,7 +14,8 @@ from clussvc.plugin.sdk.property_bag import PropertyBag
 from clussvc.plugin.sdk.provider import ProviderHandle, providers_in
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.container.container import PODMAN, Container
-from clussvc.rollouts.deployment.node.output import Output
+from clussvc.rollouts.deployment.node import registries
+from clussvc.rollouts.deployment.node.output import HookOutput, Output
 from clussvc.rollouts.deployment.node.records import MARKER
 from clussvc.rollouts.deployment.node.supervisor import Supervisor
 from clussvc.system.process.launch import Launch
@@ -50,11 +51,10 @@ def has_image(supervisor: Supervisor) -> bool:
     return _CommandResource(supervisor).run([*PODMAN, "image", "exists", "--", image]).status == 0
 
 
-def pull(supervisor: Supervisor, output: Output) -> None:
+def pull(supervisor: Supervisor, output: HookOutput) -> None:
     """Pull a missing image. A present one stays, since the running revision may have the same tag."""
     if not has_image(supervisor):
-        argv = [*PODMAN, "pull", "--", str(supervisor.job.spec.private[IMAGE])]
-        supervisor.run(Launch(argv=argv, directory="/", environment={}), RunAs(), output, limited=False)
+        registries.pull(supervisor, str(supervisor.job.spec.private[IMAGE]), output)
 
 
 def run(supervisor: Supervisor, argv: Sequence[str], output: Output, *, prepares: bool) -> None:

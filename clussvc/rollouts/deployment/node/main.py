@@ -115,7 +115,7 @@ class _Runner:
             yield
 
     @contextlib.contextmanager
-    def _logged(self, title: str) -> Iterator[Output]:
+    def _logged(self, title: str) -> Iterator[HookOutput]:
         output = HookOutput(self._run, self._job)
         output.mark(f"{title} started")
         try:

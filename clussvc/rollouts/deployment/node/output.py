@@ -75,6 +75,11 @@ class HookOutput(Output):
         self._log.add("cluster", text)
         self._flush()
 
+    @property
+    def last_line(self) -> str:
+        """The last line that the hook has printed."""
+        return self._tail.rstrip().rpartition("\n")[2]
+
     def quoted(self, reason: str) -> str:
         """Append the last lines to the reason of a failure."""
         return with_output(reason, self._tail, length_max=QUOTE_LENGTH_MAX)
