@@ -67,7 +67,8 @@ class Launch:
         if names:
             removals = [f"--unset={_HIDDEN}{name}" for name in names]
             assignments = [f"{name}=${{{_HIDDEN}{name}}}" for name in names]
-            options.append(f"--split-string={' '.join(removals + assignments)}")
+            # The env of uutils 0.8 (Ubuntu 26.04) reads only this form of --split-string correctly.
+            options.append(f"-S{' '.join(removals + assignments)}")
         return Launch(argv=[ENV, *options, *_as_operand(self.argv)], directory=directory, environment=environment)
 
     def _unsafe_for_root(self) -> list[str]:

@@ -249,6 +249,14 @@ def test_loader_variables_reach_neither_root_nor_a_command_line(name):
     assert "secret" not in " ".join(launch.argv)
 
 
+def test_env_gets_its_string_in_the_form_that_every_implementation_reads():
+    """The uutils of Ubuntu 26.04 misread ``--split-string=TEXT``, and ``-S`` with a separate argument."""
+    launch = Launch(argv=["true"], directory="/", environment={"LD_LIBRARY_PATH": "/srv"}).for_another_user()
+
+    _, option, _ = launch.argv
+    assert option.startswith("-S--unset=")
+
+
 @pytest.mark.parametrize(("line", "directory"), [("sleep 1000", "app"), ("sh {top}/app/run.sh", "public")])
 def test_a_program_of_root_in_a_users_directory_causes_a_warning(driver, top, line, directory):
     (top / "app/run.sh").write_text("exec sleep 1000")
