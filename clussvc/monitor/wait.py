@@ -10,12 +10,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message
 from clussvc.monitor.isolation import arguments
 from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.guarded import UnsafePathError
 from clussvc.system.process.load import patience, work_ms
 
 PERMANENT_ERRORS: Final = frozenset(
     {"program-not-found", "folder-not-found", "user-not-found", "not-permitted", "bad-command", "bad-argument"}
 )
 """Error codes for which a retry cannot help."""
+
+type ErrorClasses = tuple[type[Exception], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,16 +49,31 @@ class Waiter(Protocol):
         """Return whether the server is loading its data, and makes progress."""
 
 
-def wait_until[T](waiter: Waiter, condition: Callable[[], T], limit_ms: int | None, every_ms: int) -> T:
+def wait_until[T](
+    waiter: Waiter,
+    condition: Callable[[], T],
+    limit_ms: int | None,
+    every_ms: int,
+    retry_on: ErrorClasses | None = None,
+) -> T:
     """Return the first true result of ``condition``. Raises ClusterError(``not-in-time``) with the last outcome."""
     arguments.check_function("question", condition)
     arguments.check_duration("every_ms", every_ms)
+    retried = (Exception,) if retry_on is None else retry_on
+    arguments.check_error_classes("retry_on", retried)
     plan = waiter.plan_wait(limit_ms)
     with patience(plan.is_patient):
-        return _poll(waiter, condition, plan, max(every_ms, 0))
+        return _poll(waiter, condition, plan, max(every_ms, 0), retried)
 
 
-def _poll[T](waiter: Waiter, condition: Callable[[], T], plan: WaitPlan, every_ms: int) -> T:
+def _is_final(error: Exception) -> bool:
+    """Return whether an error is a bug in the condition, or needs an administrator."""
+    if isinstance(error, ClusterError):
+        return error.code in PERMANENT_ERRORS
+    return isinstance(error, NameError | UnsafePathError)
+
+
+def _poll[T](waiter: Waiter, condition: Callable[[], T], plan: WaitPlan, every_ms: int, retried: ErrorClasses) -> T:
     limit_ms = plan.limit_ms
     started_ms = reported_ms = work_ms()
     while True:
@@ -65,10 +83,8 @@ def _poll[T](waiter: Waiter, condition: Callable[[], T], plan: WaitPlan, every_m
             if answer:
                 return answer
             last = f"the last result was {answer!r}"
-        except NameError:
-            raise  # A bug in the condition.
-        except Exception as error:
-            if isinstance(error, ClusterError) and error.code in PERMANENT_ERRORS:
+        except retried as error:
+            if _is_final(error):
                 raise
             last_error = describe_error(error)
             last = f"the last error was: {last_error}"

@@ -538,8 +538,15 @@ class ResourceHandle:
         self.replica_name = arguments.system_text("name", name)
         return self._sink.local_copy(self.replica_name)
 
-    def wait_until[T](self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
-        return wait_until(self, question, limit_ms, every_ms)
+    def wait_until[T](
+        self,
+        question: Callable[[], T],
+        *,
+        limit_ms: int | None = None,
+        every_ms: int = 100,
+        retry_on: tuple[type[Exception], ...] | None = None,
+    ) -> T:
+        return wait_until(self, question, limit_ms, every_ms, retry_on)
 
     def start_process(
         self,

@@ -66,6 +66,13 @@ def age_ms(name: str, value: float) -> int:
     return int(max(0, min(value, 86_400_000)))
 
 
+def check_error_classes(name: str, value: object) -> None:
+    """Check a tuple for an ``except`` clause."""
+    classes = value if isinstance(value, tuple) else (None,)
+    if not all(isinstance(kind, type) and issubclass(kind, Exception) for kind in classes):
+        raise wrong(name, value, "a tuple of exception classes")
+
+
 def check_function(name: str, value: object) -> None:
     """Check a callback."""
     if not callable(value):

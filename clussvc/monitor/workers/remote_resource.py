@@ -173,8 +173,15 @@ class RemoteResource(RemoteObject):
     def hand_over_processes(self, successor: object) -> bool:
         return False  # No other resource is in this process.
 
-    def wait_until[T](self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
-        return wait_until(self._waiter, question, limit_ms, every_ms)
+    def wait_until[T](
+        self,
+        question: Callable[[], T],
+        *,
+        limit_ms: int | None = None,
+        every_ms: int = 100,
+        retry_on: tuple[type[Exception], ...] | None = None,
+    ) -> T:
+        return wait_until(self._waiter, question, limit_ms, every_ms, retry_on)
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
         self._fds.watch(fd, handler)

@@ -368,12 +368,22 @@ class Resource(Protocol):
     def current_providers(self, type_name: str) -> Sequence[Provider]:
         """Like ``providers``, but for a Network Name with the alternatives that are online now, not at its start."""
 
-    def wait_until[T](self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
+    def wait_until[T](
+        self,
+        question: Callable[[], T],
+        *,
+        limit_ms: int | None = None,
+        every_ms: int = 100,
+        retry_on: tuple[type[Exception], ...] | None = None,
+    ) -> T:
         """Call ``question`` until it returns a true value, and return that. An exception counts as false.
 
         The pending timeout does not expire during the wait. ``limit_ms`` defaults to the pending timeout. When it has
         passed, ClusterError(``not-in-time``) is raised with the last result or error. The wait ends at once if the
         resource fails or is told to stop.
+
+        With ``retry_on``, only exceptions of these classes count as false, and any other is raised at once. So are a
+        NameError, an unsafe path, a forbidden or wrong call, and a missing program, user or working directory.
         """
 
     def start_process(

@@ -103,7 +103,6 @@ def await_preparations(resource: Resource) -> None:
         return
     records = PreparationRecords(resource.run_folder.parent)
     requested: set[str] = set()
-    failures: list[str] = []
 
     def has_ended() -> bool:
         entries = resource.preparations
@@ -116,11 +115,11 @@ def await_preparations(resource: Resource) -> None:
             try:
                 records.request(pending.key)
             except OSError as error:
-                failures.append(f"the preparation of {pending.resource} cannot be requested: {error.strerror}")
-        elif records.failure(pending.key):
-            failures.append(f"the preparation of {pending.resource} {records.failure(pending.key)}")
-        return bool(failures)
+                problem = f"the preparation of {pending.resource} cannot be requested: {error.strerror}"
+                raise ClusterError("not-prepared", problem) from error
+        elif failure := records.failure(pending.key):
+            raise ClusterError("not-prepared", f"the preparation of {pending.resource} {failure}")
+        return False
 
-    resource.wait_until(has_ended, limit_ms=1000 * TIMEOUT_S_MAX)  # The service enforces HookTimeout.
-    if failures:
-        raise ClusterError("not-prepared", failures[0])
+    # The service enforces HookTimeout.
+    resource.wait_until(has_ended, limit_ms=1000 * TIMEOUT_S_MAX, retry_on=(OSError,))

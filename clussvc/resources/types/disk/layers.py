@@ -107,7 +107,7 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
         kind = target.lstat().st_mode
         if stat.S_ISREG(kind):
             timeout_ms = min(LOCK_TIMEOUT_MS, resource.pending_timeout_ms)
-            file = resource.wait_until(lambda: loop_devices.lock(disk), limit_ms=timeout_ms)
+            file = resource.wait_until(lambda: loop_devices.lock(disk), limit_ms=timeout_ms, retry_on=(ClusterError,))
             handles.until_mounted.callback(os.close, file)
             if os.readlink(f"/proc/self/fd/{file}") != str(target):
                 raise UnsafePathError("it was replaced while it was being opened")

@@ -56,7 +56,7 @@ class MultipathDisks:
                 continue
             entry = {"uuid": disk.uuid, "device": device}
             try:
-                self._resource.wait_until(functools.partial(_lock, disk, locks))
+                self._resource.wait_until(functools.partial(_lock, disk, locks), retry_on=())
                 record_step(multipath=[*reserved, entry], key=key)
                 if self._take(gate, key):
                     reserved.append(entry)

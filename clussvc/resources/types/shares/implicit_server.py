@@ -35,7 +35,7 @@ class ServerUser:
 
     def join(self) -> None:
         """Start the server, or wait until another share has. Raises ClusterError."""
-        self._resource.wait_until(self._try_to_join, every_ms=POLL_INTERVAL_MS)
+        self._resource.wait_until(self._try_to_join, every_ms=POLL_INTERVAL_MS, retry_on=(FileNotFoundError,))
         if self.runs_server:
             self._server.start(self._resource)
             replace_file(self._offer, self._identity.encode())

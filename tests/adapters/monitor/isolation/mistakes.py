@@ -74,7 +74,7 @@ CALLS = {
     "report_event": {"text": "text", "error": False},
     "report_progress": {"checkpoint": 1},
     "failed": {"why": "text"},
-    "wait_until": {"question": lambda: True, "limit_ms": 1, "every_ms": float("inf")},
+    "wait_until": {"question": lambda: True, "limit_ms": 1, "every_ms": float("inf"), "retry_on": None},
     "start_process": {**_COMMAND, "essential": False, "privileged_ports": False},
     "run": {**_COMMAND, "limit_ms": 10_000},
     "need_process": {"process": None},

@@ -10,6 +10,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.monitor.wait import WaitPlan
+from clussvc.monitor.wait import wait_until as wait_in_monitor
 from clussvc.plugin.jobs import Job
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.types import ClusterError
@@ -134,10 +136,8 @@ def test_a_fifo_in_place_of_a_log_blocks_nothing(layout):
 
 def test_a_refusal_ends_the_wait_for_data(top, layout, monkeypatch):
     def wait_until(condition, **_):
-        try:
-            return condition()
-        except OSError:
-            pytest.fail("the monitor would try again for days")
+        plan = WaitPlan(limit_ms=0, busy_every_ms=1_000, awaits_start=False, is_patient=False)
+        return wait_in_monitor(SimpleNamespace(plan_wait=lambda _: plan), condition, None, 1)
 
     (top / "roots").chmod(0o700)
     users_link(layout.data, top / "roots")

@@ -12,7 +12,6 @@ from enum import Enum, auto
 from functools import partial
 from typing import Final
 
-from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import ClusterError, Resource, ServerExited, error_text, update_warning
@@ -98,18 +97,7 @@ class LocalReplica:
         self.is_restarting = False
 
     def _wait_until[Result](self, condition: Callable[[], Result]) -> Result:
-        """Wait without a limit. Errors are tried again, except for a refused path, which needs an administrator."""
-
-        def attempt() -> Result | UnsafePathError:
-            try:
-                return condition()
-            except UnsafePathError as refusal:
-                return refusal
-
-        result = self._resource.wait_until(attempt, limit_ms=NO_LIMIT_MS, every_ms=50)
-        if isinstance(result, UnsafePathError):
-            raise result
-        return result
+        return self._resource.wait_until(condition, limit_ms=NO_LIMIT_MS, every_ms=50)
 
     def wait_stopping(self, limit_s: float) -> bool:
         """Wait at most this long for ``stop``, and return whether it was called."""

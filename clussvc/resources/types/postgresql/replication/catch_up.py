@@ -57,23 +57,27 @@ class CatchUp:
         for node in self._peers:
             threading.Thread(target=self._ask, args=(node,), name="peer query", daemon=True).start()
 
-        def outcome() -> bool | ClusterError:
+        def is_proven() -> bool:
             try:
                 return self._step()
             except ClusterError as error:
-                return error.code != "outcome-unknown" and error
+                if error.code != "outcome-unknown":
+                    raise
+                return False
 
         try:
-            result = self._resource.wait_until(outcome, limit_ms=NO_LIMIT_MS, every_ms=POLL_INTERVAL_MS)
+            self._resource.wait_until(is_proven, limit_ms=NO_LIMIT_MS, every_ms=POLL_INTERVAL_MS, retry_on=(OSError,))
+        except ClusterError as error:
+            if error.code != "copies-refused":
+                raise
+            return False
         finally:
             self._done.set()
             self._resource.clear_warning("read-quorum")
             if self._source:
                 with contextlib.suppress(ClusterError):
                     self._stream_from("")
-        if isinstance(result, ClusterError) and result.code != "copies-refused":
-            raise result
-        return result is True
+        return True
 
     def _ask(self, node: str) -> None:
         pause_s, logged = 0.0, ""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession
@@ -45,16 +44,11 @@ class Replay:
         Raises ClusterError if the server does not answer or is not in recovery.
         """
 
-        def outcome() -> bool | ClusterError:
-            try:
-                self.poll(session)
-            except ClusterError as error:
-                return error
+        def has_replayed() -> bool:
+            self.poll(session)
             return self.ended or (until is not None and self.lineage.contains(until))
 
-        result = resource.wait_until(outcome, limit_ms=NO_LIMIT_MS, every_ms=POLL_EVERY_MS)
-        if isinstance(result, ClusterError):
-            raise result
+        resource.wait_until(has_replayed, limit_ms=NO_LIMIT_MS, every_ms=POLL_EVERY_MS, retry_on=(OSError,))
         return self
 
     def poll(self, session: SqlSession) -> None:
