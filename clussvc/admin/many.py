@@ -14,6 +14,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.change_effects import problem_notes
+from clussvc.admin.checks.paths.lost_disks import lost_disk_refusal
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.rights.violations import violation_refusal
 from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refusal
@@ -180,7 +181,8 @@ def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]
     before = dry_run.config()
     dry_run.execute(update)
     after = dry_run.config()
-    refusal = lost_user_refusal(before, after) or violation_refusal(access, before, after)
+    refusal = lost_user_refusal(before, after) or lost_disk_refusal(before, after)
+    refusal = refusal or violation_refusal(access, before, after)
     if refusal or not any(isinstance(part, _MAY_CLAIM) for part in parts):
         return refusal
     refusal = claim_refusal(access, before, after, notes, complete=False)
@@ -239,7 +241,7 @@ def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry
     if dry_run.keeps_users and (lost_user := lost_user_refusal(before, after)):
         return lost_user
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
-    violation = violation_refusal(access, before, after)
+    violation = lost_disk_refusal(before, after) or violation_refusal(access, before, after)
     if not dry_run.restoring:
         refusal = conflict or violation or second_user_refusal(access, before, after, restoring=False)
         return refusal or consent_refusal(access, before, after)

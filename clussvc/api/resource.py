@@ -94,8 +94,11 @@ def rename(name: str, new_name: str) -> None:
 
 
 @OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
-def move(name: str, group: str) -> None:
-    """Move the resource to another group."""
+def move(name: str, group: str, follow_paths: bool = True) -> None:
+    """Move the resource to another group, with all that is connected to it by dependencies.
+
+    Without ``follow_paths``, the dependencies that paths imply do not count.
+    """
 
 
 @OBJECT.change(Role.OPERATOR, risks=OUTAGE)

@@ -162,6 +162,10 @@ def _addresses(group: Data) -> list[str]:
     return [*group["addresses"], *(f"pending {each}" for each in group.get("pending_addresses", ()))]
 
 
+def _providers_of(resource: Data) -> str:
+    return layout.text([*resource["depends_on"], *resource.get("implied_dependencies", ())])
+
+
 def _nodes_of(group: Data) -> str:
     return ",".join(each["node"] for each in group["instances"] if each["node"]) if group["parallel"] else group["node"]
 
@@ -246,7 +250,7 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
         paint,
     )
     rows = [
-        (one["name"], one["health"], state_of(one), one["node"], one["type_name"], layout.text(one["depends_on"]))
+        (one["name"], one["health"], state_of(one), one["node"], one["type_name"], _providers_of(one))
         for one in group["resources"]
     ]
     if rows:

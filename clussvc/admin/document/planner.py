@@ -65,6 +65,7 @@ from clussvc.state.object_values import (
     secrets_of,
     values_of,
 )
+from clussvc.state.paths.implied import with_implied
 from clussvc.state.resources.checkpoints import normalize_path
 from clussvc.state.resources.dependency import dependents_first, disabled_resources
 from clussvc.state.resources.known_types import find_type, type_of
@@ -194,6 +195,7 @@ class _Planner:
         """Yield the deletions of resources and fence devices, dependents before their providers."""
         named = {name.casefold() for _, name, _ in members}
         gone = [one for one in self._config.resources.values() if self._is_deleted("resource", one, named)]
+        gone = [with_implied(self._config, resource) for resource in gone]
         yield from (api.resource.delete(one.name) for one in dependents_first(gone))
         named = {name.casefold() for name in self._section("fence devices")}
         for device in self._config.fence_devices.values():
@@ -307,7 +309,7 @@ class _Planner:
             raise BadDocument(f"resource {name!r} {reason}", RESOURCES, name, TYPE)
         current_group = self._config.groups[resource.group].name
         if current_group.casefold() != group.casefold():
-            yield api.resource.move(name, group)
+            yield api.resource.move(name, group, follow_paths=False)  # The document says where each resource belongs.
         settable = {SEPARATE: entry[SEPARATE]} if SEPARATE in entry else {}
         yield from self._values("Resource", (name,), resource, own | settable)
 

@@ -12,6 +12,7 @@ from clussvc import api
 from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
 from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
+from clussvc.admin.checks.paths.implied_requests import keeping_blocked_offline
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
@@ -40,6 +41,7 @@ from clussvc.model.facts.groups.reasons import MovedBy, Rebalancing
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
 from clussvc.model.win32 import Win32
@@ -150,6 +152,10 @@ class GroupHandler(Handler):
     @makes(api.group.online)
     def online(self, name: str, to: str | None = None) -> Update:
         group, node = self.group(name), self.node(to) if to else None
+        online = self._online(group, node)
+        return online if group.parallel else keeping_blocked_offline(self.config, group.id, online)
+
+    def _online(self, group: Group, node: Node | None) -> Update:
         raise_if_refused(busy_provider_refusal(self.config, group, self.access.view))
         if group.parallel and node is not None:
             found = raise_if_refused(instances.instance_on(self.config, group, node))

@@ -13,7 +13,12 @@ from clussvc.admin.checks.forced_promotion import promotion_risks
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.checks.network.primary_address import with_primary_address
-from clussvc.admin.checks.paths.implied_requests import with_implied_starts, with_implied_stops
+from clussvc.admin.checks.paths.implied_requests import (
+    with_implied_disabling,
+    with_implied_moves,
+    with_implied_starts,
+    with_implied_stops,
+)
 from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_update,
@@ -159,8 +164,11 @@ class ResourceHandler(Handler):
         return rename_update(self.config, self.resource(name), self.new_name("resource", new_name))
 
     @makes(api.resource.move)
-    def move(self, name: str, group: str) -> Update:
-        return updates.MoveResource(resource=self.resource(name).id, group=self.group(group).id)
+    def move(self, name: str, group: str, follow_paths: bool = True) -> Update:
+        resource, target = self.resource(name), self.group(group).id
+        if follow_paths:
+            return with_implied_moves(self.config, resource, target)
+        return updates.MoveResource(resource=resource.id, group=target)
 
     @makes(api.resource.online)
     def online(self, name: str) -> Update:
@@ -194,7 +202,9 @@ class ResourceHandler(Handler):
 
     @makes(api.resource.disable)
     def disable(self, name: str) -> Update:
-        return updates.SetResourceProperties(resource=self.resource(name).id, common={"Enabled": 0})
+        resource = self.resource(name)
+        disable = updates.SetResourceProperties(resource=resource.id, common={"Enabled": 0})
+        return with_implied_disabling(self.config, resource, disable)
 
     @makes(api.resource.fail)
     def fail(self, name: str) -> Update:

@@ -10,8 +10,11 @@ from clussvc.api.engine.cluster import Cluster, Failed
 
 def dependents_first(cluster: Cluster, group: str) -> list[str]:
     """Return the names of the group's resources, each before those on which it depends."""
-    names = [row["name"] for row in cluster.call(api.resource.status()) if row["group"] == group]
-    providers = {name: [row["name"] for row in cluster.call(api.resource.dependencies(name))] for name in names}
+    providers = {}
+    for row in cluster.call(api.resource.status()):
+        if row["group"] == group:
+            configured = [provider["name"] for provider in cluster.call(api.resource.dependencies(row["name"]))]
+            providers[row["name"]] = [*configured, *row.get("implied_dependencies", ())]
     return [*TopologicalSorter(providers).static_order()][::-1]
 
 

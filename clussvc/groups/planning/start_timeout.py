@@ -23,6 +23,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.paths.implied import with_implied
 from clussvc.state.updates import MoveGroup
 
 START_TIMEOUT_MS = 30_000
@@ -55,7 +56,7 @@ class StartTimeouts:
             waiting = [
                 (group.id, group.epoch)
                 for group in config.groups.values()
-                if _is_unstarted(group, resources.get(group.id, ()))
+                if _is_unstarted(config, group, resources.get(group.id, ()))
             ]
             self._since_ms = {each: self._since_ms.get(each, now_ms) for each in waiting}
         limit_ms = _limit_ms(config)
@@ -67,7 +68,7 @@ class StartTimeouts:
         self._examined = None
 
 
-def _is_unstarted(group: Group, resources: Iterable[Resource]) -> bool:
+def _is_unstarted(config: Config, group: Group, resources: Iterable[Resource]) -> bool:
     """Return whether the owner could start a resource of the group, but all of them are still Offline."""
     if group.owned is None or group.parallel or group.halted or group.move is not None or group.failover is not None:
         return False
@@ -75,7 +76,9 @@ def _is_unstarted(group: Group, resources: Iterable[Resource]) -> bool:
     if group.waiting or any(resource.state is not ResourceState.OFFLINE for resource in held.values()):
         return False
     # Resources without dependencies start first.
-    return any(resource.persistent_state and not resource.depends_on for resource in held.values())
+    return any(
+        resource.persistent_state and not with_implied(config, resource).depends_on for resource in held.values()
+    )
 
 
 def move_unstarted(

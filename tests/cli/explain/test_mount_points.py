@@ -59,5 +59,4 @@ def test_mistakes_are_reported_when_they_are_typed(run):
     run("group B /create")
     assert "before Outer is mounted" in run("res Outer /adddep:Inner")
     run("res Outer /removedep:Inner")
-    assert "is in group A" in run("res Inner /moveto:B")
     assert "is in group A" in run("res X /create /group:B '/type:Physical Disk' /priv Disk=/dev/d3 MountPoint=/srv/a/x")

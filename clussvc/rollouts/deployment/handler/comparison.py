@@ -24,6 +24,7 @@ from clussvc.rollouts.deployment.handler import revisions
 from clussvc.rollouts.deployment.handler.target import Target
 from clussvc.state.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
 from clussvc.state.instances import primary_resources_of, resource_instances
+from clussvc.state.paths.implied import members_with_implied
 from clussvc.state.resources.dependency import dependents_closure, graph_of, providers_closure
 from clussvc.state.updates import PinValues
 from clussvc.system.codec import PROPOSAL_BYTES_MAX
@@ -103,10 +104,10 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
     changed = [resource.id for resource in kept if any(pins for _, pins in _pins(before, resource))]
     start = [key for key in wanted if key not in was_wanted]
     stop = [resource.name for key, resource in was_wanted.items() if key not in wanted]
-    members = list(after.resources_of(group.id))
+    members = members_with_implied(after, group.id)
     servers = [resource.id for resource in kept if not has_balancer([resource])]
     needed = _needed_first(members, servers if stop else changed, changed)
-    former = list(before.resources_of(group.id))
+    former = members_with_implied(before, group.id)
     known = revisions.all_revisions(before, old) if old else []
     is_unproven = old is not None and abandoned_revision(before, old) is not None
     was_needed = _names(before, _needed_first(former, servers, changed))

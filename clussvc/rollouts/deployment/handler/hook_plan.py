@@ -19,6 +19,7 @@ from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.command_queries import lease_s
 from clussvc.state.constraints.dependencies import all_firm_providers, named
 from clussvc.state.instances import possible_nodes, resource_instances
+from clussvc.state.paths.implied import members_with_implied
 from clussvc.state.resources.dependency import graph_of, providers_closure
 
 
@@ -83,7 +84,8 @@ def _is_new_release(before: Config, resource: Resource, plan: GroupPlan) -> bool
 
 
 def _providers_in_group(config: Config, resource: Resource) -> set[ResourceId]:
-    return set(providers_closure(graph_of(config.resources_of(resource.group)), [resource.id])) - {resource.id}
+    graph = graph_of(members_with_implied(config, resource.group))
+    return set(providers_closure(graph, [resource.id])) - {resource.id}
 
 
 def _providers(config: Config, resource: Resource, starting: set[str]) -> tuple[str, ...]:

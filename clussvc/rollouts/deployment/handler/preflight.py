@@ -19,6 +19,7 @@ from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion, ProposedResource
 from clussvc.state.constraints.dependencies import instances_or_self
 from clussvc.state.instances import possible_nodes
+from clussvc.state.paths.implied import members_with_implied
 from clussvc.state.resources.alternatives import idle_if_owned
 from clussvc.state.resources.dependency import dependents_closure, graph_of
 
@@ -73,7 +74,7 @@ def _proposed(config: Config, resources: Sequence[Resource], node: NodeId) -> li
 def _starting(config: Config, plan: GroupPlan) -> list[Resource]:
     """Return the resources that start or restart. A running load balancer keeps its values."""
     group = config.group_named(plan.name)
-    members = list(config.resources_of(group.id)) if group else []
+    members = members_with_implied(config, group.id) if group else []
     changed = [resource.id for resource in members if resource.name in plan.changed]
     restarting = dependents_closure(graph_of(members), changed)
     return [
