@@ -150,6 +150,7 @@ VALIDATION: Final = {
     "address-outside-networks": "An address is in no subnet of the cluster.",
     "agent-unsupported no-leadership": "An OCF agent cannot replicate as configured, or nothing promotes it.",
     "switchover-unverified": "A replica reports no position, so a move of the primary can lose writes.",
+    "server-conflict state-conflict": "The shares at one address cannot use one server with one state directory.",
     "share-open": "Every NFS client, or every SMB guest, can write to a share, although no list says so.",
     "shares-overlap state-shared": "A directory is shared by both SMB and NFS, or a share exposes a server's keys.",
     "failover-cost-unknown recovery-time-unknown": "A part of a group's failover cannot be measured, or has not been.",

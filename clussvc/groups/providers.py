@@ -20,8 +20,10 @@ from clussvc.state.instances import replicas_of, resource_instances
 from clussvc.state.paths.implied import (
     members_with_implied,
     mounts_among,
+    state_folders,
     with_implied,
 )
+from clussvc.state.paths.server_state import STATE_FOLDER
 from clussvc.state.resources.dependency import graph_of, is_optional, providers_closure
 from clussvc.state.resources.known_types import find_type, has_capability, is_disk, type_of
 
@@ -172,7 +174,11 @@ def _public_values(config: Config, provider: Resource, node: NodeId) -> dict[str
     own = properties_on_node(config, provider, node)
     if Capability.OWNER_ADDRESS in info.capabilities and node in config.nodes:
         return {"Address": client_address(config, config.nodes[node])}
-    return {**defaults, **{name: value for name, value in own.items() if name.casefold() in declared}}
+    values = {**defaults, **{name: value for name, value in own.items() if name.casefold() in declared}}
+    # A share on another disk would resolve a relative path against its own.
+    if STATE_FOLDER in values and (folders := state_folders(config, provider)):
+        values[STATE_FOLDER] = folders[0].path
+    return values
 
 
 def _items(value: PropertyValue) -> tuple[object, ...]:

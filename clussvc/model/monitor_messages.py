@@ -54,6 +54,19 @@ class ProviderSpec:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class StateFolderSpec:
+    """A directory that may have the state of a file server."""
+
+    path: str
+    disk: str = ""
+    """The mount point of the group's disk that holds it; empty if none does."""
+    is_named: bool = True
+    """It is the StateFolder of one of the server's resources. Otherwise it only has the same name on another disk."""
+    is_explicit: bool = False
+    """That StateFolder is not the default."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PreparationSpec:
     """A preparation that a node must have run before it starts a program."""
 
@@ -153,6 +166,10 @@ class ResourceSpec:
     """The preparations that a start waits for."""
     server_identity: ServerIdentity | None = None
     """For a replica: the subject of its certificate."""
+    implied_mounts: tuple[str, ...] = ()
+    """The mount points of the disks on which only its paths make it depend. They are not among ``providers``."""
+    state_folders: tuple[StateFolderSpec, ...] = ()
+    """For a file server or a share: the directories that may have the server's state."""
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

@@ -625,7 +625,7 @@ SHARES: Final = {
     "account-rejected": "The domain does not accept the server's computer account. Join the domain again.",
     "accounts-in-use": "Shares still name domain accounts. Replace them before the server leaves the domain.",
     "already-joined": "The file server has already joined a domain. Run 'cluster file-server leave' first.",
-    "bad-state-folder": "The file server's StateFolder is damaged, or its path is not usable.",
+    "bad-state-folder": "The file server's StateFolder is damaged or not usable, or the state is in another directory.",
     "change-failed": "The domain has refused a new machine password. Check its policy.",
     "clock-skew": (
         "The node's clock differs from the domain controller's by more than Kerberos allows. Synchronise the clocks."
@@ -640,11 +640,13 @@ SHARES: Final = {
     "not-joined": (
         "The file server has not joined a domain, or has lost its machine password. Run 'cluster file-server join'."
     ),
+    "server-conflict": "Two resources would each run an SMB server, or an NFS server, at one address.",
     "share-exists": "Another share on the same server has the name.",
     "share-open": "An export names no clients, or a share lets every guest write. Give it a list.",
     "shares-overlap": (
         "An SMB share and an NFS export would serve the same files, and their clients could see stale data."
     ),
+    "state-conflict": "Two shares of one server have different values of StateFolder.",
     "state-shared": "A share would expose the state directory of a file server, which has its secrets.",
     "wrong-password": "The domain does not accept the user name or the password.",
 }

@@ -106,6 +106,7 @@ SHARES: Final = {
         "A subdirectory is not shared, because another share has its name or it is not allowed."
     ),
     "domain winbind": "The file server has no working connection to its domain, or winbindd does not answer.",
+    "unused-accounts": "The share's disk has a password database, but its server uses the one on another disk.",
     "features": "A feature of the share does not work with this Samba, file system or combination of shares.",
     "folder folders": "A shared directory is gone. Restore it, or change the path.",
     "keytab": "The Kerberos keys are missing or have changed, so Kerberos clients may be refused.",

@@ -29,10 +29,12 @@ from clussvc.model.monitor_messages import (
     LogLevel,
     ReloadFailed,
     ResourceSpec,
+    StateFolderSpec,
 )
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.resources.stops import with_time_advice
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.states import StateChangeReason
 from clussvc.model.waits import Waits
 from clussvc.monitor.calls.health import ServerHealth
@@ -384,6 +386,15 @@ class ResourceHandle:
     @property
     def level(self) -> int:
         return self.spec.level
+
+    @property
+    def mount_points(self) -> tuple[str, ...]:
+        disks = (disk.properties.get("MountPoint") for disk in self.providers(DISK_KIND))
+        return (*(str(point) for point in disks if point), *self.spec.implied_mounts)
+
+    @property
+    def state_folders(self) -> tuple[StateFolderSpec, ...]:
+        return self.spec.state_folders
 
     @property
     def copies(self) -> int:

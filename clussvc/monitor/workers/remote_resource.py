@@ -30,7 +30,9 @@ PROCESS: Final = "process"
 REPLICA: Final = "replica"
 INSTANCE: Final = "instance"
 
-_FROM_SPEC: Final = frozenset({"name", "group_name", "node_name", "instance", "instances", "level", "copies"})
+_FROM_SPEC: Final = frozenset(
+    {"name", "group_name", "node_name", "instance", "instances", "level", "copies", "state_folders"}
+)
 
 type Request = Callable[..., Any]
 """Sends a request, given by its name and its arguments, to the monitor."""

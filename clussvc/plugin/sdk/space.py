@@ -6,7 +6,6 @@ import contextlib
 from collections.abc import Iterable
 from typing import Final
 
-from clussvc.model.resources.traits import DISK_KIND
 from clussvc.plugin.types.base import Resource
 from clussvc.system.storage.free_space import FreeSpace, free_space
 
@@ -56,6 +55,5 @@ class SpaceWatch:
 def outside_disks(resource: Resource, directories: Iterable[str]) -> list[str]:
     """Return the directories that are on no disk of the resource, which would warn by itself."""
     absolute = [path for path in directories if path.startswith("/")]
-    disks = resource.providers(DISK_KIND) if absolute else ()
-    points = tuple(str(disk.MountPoint).rstrip("/") + "/" for disk in disks)
+    points = tuple(point.rstrip("/") + "/" for point in resource.mount_points) if absolute else ()
     return [path for path in absolute if not f"{path}/".startswith(points)]

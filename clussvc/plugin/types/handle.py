@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import LiveMigration, PreparationSpec, PropertyValue
+from clussvc.model.monitor_messages import LiveMigration, PreparationSpec, PropertyValue, StateFolderSpec
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.model.waits import Waits
@@ -360,6 +360,14 @@ class Resource(Protocol):
 
     def providers(self, type_name: str) -> Sequence[Provider]:
         """Return all dependencies of that type, nearest first. For IP Address, the IPv6 addresses come last."""
+
+    @property
+    def mount_points(self) -> Sequence[str]:
+        """The mount points of the disks on which it depends, including those that only its paths imply."""
+
+    @property
+    def state_folders(self) -> Sequence[StateFolderSpec]:
+        """The directories that may have the state of its server. Only built-in file servers and shares have any."""
 
     @property
     def preparations(self) -> Sequence[PreparationSpec]:

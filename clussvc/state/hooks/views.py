@@ -225,6 +225,15 @@ class ResourceView:
             path = point and f"{point}/{path}"
         return path and posixpath.normpath(f"/{path.lstrip('/')}")
 
+    @property
+    def state_folder(self) -> str:
+        """For a built-in file server or share: its resolved StateFolder. Empty if that is not known yet."""
+        from clussvc.state.paths.implied import state_folders
+
+        if path := self.path(self.text("StateFolder")):
+            return path
+        return next((folder.path for folder in state_folders(self._config, self._resource)), "")
+
     def restart_advice(self, intro: str = "") -> str:
         """Return these words, followed by the command that restarts it."""
         return restart_advice(intro, self._resource)

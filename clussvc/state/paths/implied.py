@@ -2,6 +2,7 @@
 
 1. A resource needs the disk that holds one of its paths. That includes the mount point of another disk.
 2. A resource that uses a disk or a directory also waits for the disks that are mounted inside it.
+3. A share also waits for the disks that may have the state of its server (:mod:`.server_state`).
 
 They are derived and never stored, so they apply at every functional level, and ``apply`` must not use them. One that
 would close a cycle yields to the configured dependencies. See docs/decisions/disks.md.
@@ -17,6 +18,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.state.paths.known_paths import NamedPath, is_inside, mount_of, named_paths
+from clussvc.state.paths.server_state import StateFolders, find_state_folders
 from clussvc.state.resources.dependency import graph_of, is_optional, providers_closure
 
 CACHED_GROUPS_MAX: Final = 4_096
@@ -40,6 +42,8 @@ class PathOrder:
     by_resource: Mapping[ResourceId, Sequence[ImpliedDependency]] = field(default_factory=dict)
     overruled: Sequence[ImpliedDependency] = ()
     """The required ones that would close a cycle."""
+    state_folders: Mapping[ResourceId, StateFolders] = field(default_factory=dict)
+    """For each file server or share that runs a server: where its state may be."""
 
 
 _NO_ORDER: Final = PathOrder()
@@ -96,6 +100,19 @@ def implied_reasons(config: Config, resource: Resource) -> dict[str, str]:
     return {config.resources[implied.disk].name: implied.because for implied in implied_dependencies(config, resource)}
 
 
+def implied_mounts(config: Config, resource: Resource) -> tuple[str, ...]:
+    """Return the mount points of the disks that hold a path of the resource, but are no configured dependencies."""
+    disks = [
+        config.resources[implied.disk] for implied in implied_dependencies(config, resource) if implied.is_required
+    ]
+    return tuple(mount.path for mount in mounts_among(config, disks).values())
+
+
+def state_folders(config: Config, resource: Resource) -> StateFolders:
+    """Return the directories that may have the state of the resource's server. The first is the default."""
+    return path_order(config, resource.group).state_folders.get(resource.id, ())
+
+
 def mounts_among(config: Config, resources: Sequence[Resource]) -> dict[ResourceId, NamedPath]:
     """Return the mount points of those resources that have one."""
     mounts = {resource.id: mount_of(config, resource) for resource in resources}
@@ -143,7 +160,8 @@ def _derive(config: Config, members: Sequence[Resource]) -> PathOrder:
     graph = dict(configured)
     by_resource: dict[ResourceId, list[ImpliedDependency]] = {}
     overruled = []
-    for implied in _candidates(config, members, mounts):
+    folders = find_state_folders(config, members, mounts)
+    for implied in (*_candidates(config, members, mounts), *_state_disks(folders, mounts)):
         if implied.disk in graph[implied.resource] or implied.disk in providers_closure(configured, [implied.resource]):
             continue
         if implied.resource not in providers_closure(graph, [implied.disk]):
@@ -151,13 +169,25 @@ def _derive(config: Config, members: Sequence[Resource]) -> PathOrder:
             by_resource.setdefault(implied.resource, []).append(implied)
         elif implied.is_required and implied not in overruled:
             overruled.append(implied)
-    return PathOrder(by_resource=by_resource, overruled=overruled)
+    return PathOrder(by_resource=by_resource, overruled=overruled, state_folders=folders)
+
+
+def _state_disks(
+    folders: Mapping[ResourceId, StateFolders], mounts: Mapping[ResourceId, NamedPath]
+) -> Iterator[ImpliedDependency]:
+    """Yield what rule 3 asks for. It adds nothing once all shares of a server name the same directory."""
+    disks = {mount.path: key for key, mount in mounts.items()}
+    for share, candidates in folders.items():
+        for folder in candidates:
+            if folder.is_named and folder.disk:
+                because = f"the state of its server may be in {folder.path}"
+                yield ImpliedDependency(resource=share, disk=disks[folder.disk], because=because, is_required=False)
 
 
 def _candidates(
     config: Config, members: Sequence[Resource], mounts: Mapping[ResourceId, NamedPath]
 ) -> Iterator[ImpliedDependency]:
-    """Yield what the two rules ask for, in the order of precedence in a cycle: disks first, and rule 2 last."""
+    """Yield what rules 1 and 2 ask for, in the order of precedence in a cycle: disks first, and rule 2 last."""
     disks = [member for member in members if member.id in mounts]
     users = [member for member in members if member.id not in mounts]
     directories: dict[ResourceId, list[str]] = {member.id: [] for member in members}

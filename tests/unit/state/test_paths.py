@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from clussvc.diagnostics.validate.mount_points import mount_findings
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.model.monitor_messages import BringOnline, ResourceReported
 from clussvc.model.objects.groups import Move
 from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
@@ -124,6 +125,69 @@ def test_no_cycle_arises(layout):
 )
 def test_validation(config, codes):
     assert codes == {finding.code for finding in mount_findings(config, ["A"])}
+
+
+ADDRESS = member("IP", type="IP Address", Address="192.0.2.1")
+DISKS = (disk("R", "/r"), disk("S", "/s"), disk("T", "/t"))
+DOCS = member("Docs", "IP", "R", type="File Share", Path="docs")
+
+
+def share(*needs, **private):
+    return member("Apps", *needs, type="File Share", **{"Path": "/s/apps", **private})
+
+
+@pytest.mark.parametrize(
+    ("apps", "of_docs", "of_apps"),
+    [
+        (share("IP", "S"), ["S"], ["R"]),
+        (share("IP"), ["S"], ["S", "R"]),
+        (share("IP", "S", StateFolder="/r/.samba"), [], ["R"]),
+        (share("S"), [], []),
+    ],
+)
+def test_shares_wait_for_the_disks_that_may_have_their_state(apps, of_docs, of_apps):
+    assert of_docs == implied(ADDRESS, *DISKS, apps, DOCS)
+    assert of_apps == implied(ADDRESS, *DISKS, DOCS, apps)
+
+
+def specs_of(*members):
+    owned = OwnedGroups(N1, FailureQueue())
+    owned.update_config(config_of(*members))
+    return owned.spec
+
+
+def test_the_shares_of_a_server_examine_the_same_directories_but_not_those_of_another():
+    other = (member("IP2", type="IP Address"), member("Other", "IP2", "T", type="File Server"))
+    spec = specs_of(ADDRESS, *DISKS, disk("U", "/u"), DOCS, share("IP", "S"), *other)
+
+    folders = [(folder.path, folder.is_named) for folder in spec("Apps").state_folders]
+    assert [("/r/.samba", True), ("/s/.samba", True), ("/u/.samba", False)] == folders
+    assert spec("Apps").state_folders == spec("Docs").state_folders
+
+
+def test_a_share_on_another_disk_learns_where_its_file_server_keeps_the_state():
+    spec = specs_of(ADDRESS, *DISKS, member("Server", "IP", "R", type="File Server"), share("S", "Server"))("Apps")
+
+    assert () == spec.state_folders
+    assert ["/r/.samba"] == [
+        provider.private["StateFolder"] for provider in spec.providers if provider.name == "Server"
+    ]
+
+
+def test_a_monitor_learns_the_disks_that_paths_imply():
+    assert ("/s",) == specs_of(*DISKS, member("App", "R", CurrentDirectory="/s/app"))("App").implied_mounts
+
+
+def test_an_owner_is_not_late_with_a_resource_whose_disk_is_set_to_offline():
+    def overdue(*members):
+        config = config_of(*(replace(one, state=ResourceState.OFFLINE) for one in members))
+        timeouts = StartTimeouts()
+        timeouts.overdue(config, 0)
+        return timeouts.overdue(config, 3_600_000)
+
+    offline = replace(disk("R", "/r"), persistent_state=False)
+    assert ("A",) == overdue(offline, member("App"))
+    assert () == overdue(offline, member("App", CurrentDirectory="/r"))
 
 
 def rounds(owner, config):

@@ -22,6 +22,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.state.instances import replicas_of
 from clussvc.state.paths.foreign import foreign_mounts
+from clussvc.state.paths.implied import implied_mounts, state_folders
 from clussvc.state.replication.exclusions import down_nodes, exclusions
 from clussvc.state.replication.strictness import with_strictness
 from clussvc.state.resources.checkpoints import checkpoint_specs
@@ -96,6 +97,8 @@ class SpecBuilder:
             required_mounts=tuple(sorted(mounts)),
             preparations=self._preparations.needed_by(config, resource, self._node),
             server_identity=server_identity(config, resource, self._node),
+            implied_mounts=implied_mounts(config, resource),
+            state_folders=state_folders(config, resource),
         )
 
     def _serves(self, config: Config, resource: Resource) -> bool:

@@ -422,8 +422,7 @@ class PostgreSQL(ResourceType):
             update_warning(self.resource, "links", stray)
 
     def _disks(self) -> list[GuardedPath]:
-        points = (each.properties.get("MountPoint") for each in self.resource.providers("Physical Disk"))
-        return [GuardedPath(str(each)) for each in points if each]
+        return [GuardedPath(point) for point in self.resource.mount_points]
 
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)

@@ -40,8 +40,10 @@ from clussvc.resources.types.shares.smb_server import (
     STATE_DIRECTORY,
     SmbServer,
     server_at,
+    settle_state,
     smb_responds,
 )
+from clussvc.resources.types.shares.state.conflicts import followed_folder, second_servers
 from clussvc.resources.types.shares.values import domains
 from clussvc.state.hooks.results import HostNeeds, Verdict, Violation
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
@@ -81,9 +83,15 @@ class FileServer(ResourceType):
         yield from samba_verdicts(change)
 
     @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Keep the StateFolder that a start has stored."""
+        return followed_folder(resource, str(STATE_DIRECTORY.default))
+
+    @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterable[Violation]:
-        """Find shares that contain the StateFolder."""
-        return exposed_secrets(resource)
+        """Find shares that contain the StateFolder, and other servers at the address."""
+        yield from exposed_secrets(resource)
+        yield from second_servers(resource)
 
     @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
@@ -111,6 +119,7 @@ class FileServer(ResourceType):
         """Start Samba at the addresses of the group."""
         self.stop_during_start = "offline"
         server = server_at(self.resource)
+        settle_state(self.resource)
         self.resource.remember({"folder": str(server.directory)})
         self._server = server
         server.start(self.resource, server_options.options_of(self.resource))

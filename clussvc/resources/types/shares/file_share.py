@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import StateChangeReason
 from clussvc.plugin.sdk.paths import addresses, on_disk
@@ -47,7 +48,9 @@ from clussvc.resources.types.shares.smb_server import (
     run_control_standalone,
     running_server,
     server_at,
+    settle_state,
 )
+from clussvc.resources.types.shares.state import conflicts
 from clussvc.state.hooks.results import HostNeeds, Verdict, Violation
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
 from clussvc.system.guarded import GuardedPath, UnsafePathError
@@ -163,22 +166,28 @@ class FileShare(ResourceType):
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Judge the settings, and the accounts in Security."""
+        """Judge the settings, the addresses, and the accounts in Security."""
         yield from samba_verdicts(change)
+        yield from conflicts.address_warnings(change)
         if "Security" in change.changed:
             yield from local_account_verdicts(change)
 
     @classmethod
     def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
-        """Store WriteThrough, so that a new share does not start without the module that it needs for that."""
-        return {"WriteThrough": 1}
+        """Store WriteThrough, so that a new share does not start without the module that it needs for that.
+
+        Pruning also keeps the StateFolder that a start has stored.
+        """
+        return {"WriteThrough": 1, **conflicts.followed_folder(resource, str(STATE_DIRECTORY.default))}
 
     @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
-        """Find guests who can write without a list, an overlap with NFS that has caches, and shared secrets."""
+        """Find guests who can write without a list, overlaps with NFS or secrets, and conflicts at the address."""
         yield from open_to_guests(resource)
         yield from cache_conflicts(resource)
         yield from exposed_secrets(resource)
+        yield from conflicts.second_servers(resource)
+        yield from conflicts.state_conflicts(resource, str(STATE_DIRECTORY.default))
 
     @classmethod
     def node_warnings(cls, values: Mapping[str, PropertyValue]) -> Sequence[tuple[str, str]]:
@@ -233,6 +242,7 @@ class FileShare(ResourceType):
         self.stop_during_start = "offline"
         self._directory()  # A missing disk is reported before a missing address.
         server = server_at(self.resource)
+        settle_state(self.resource)
         with server.shares.starting(self.resource.id):
             self._start(server)
         self._reload_server(server)
@@ -302,7 +312,7 @@ class FileShare(ResourceType):
 
     def _is_on_disk(self) -> bool:
         directory = self._directory()
-        return any(directory.is_relative_to(str(disk.MountPoint)) for disk in self.resource.providers("Physical Disk"))
+        return any(directory.is_relative_to(point) for point in self.resource.mount_points)
 
     def _was_served(self) -> bool:
         marker = self._marker()
@@ -380,15 +390,15 @@ class FileShare(ResourceType):
 
     def _warn_of_unshared(self, server: SmbServer) -> None:
         displaced = server.shares.displaced(self.resource.id) if self._shared_subdirectories else {}
-        conflicts = [
+        clashes = [
             f"the directory for {name!r} is not shared: {NAME_TAKEN} ({holder}), so rename one of the two"
             for name, holder in displaced.items()
         ]
-        had_unshared, self._has_unshared = self._has_unshared, bool(conflicts or self._refused)
+        had_unshared, self._has_unshared = self._has_unshared, bool(clashes or self._refused)
         if not (had_unshared or self._has_unshared):
             return
         logged, self._logged = self._logged, frozenset()
-        for key, problems in (("refused-subfolders", self._refused), ("displaced-subfolders", conflicts)):
+        for key, problems in (("refused-subfolders", self._refused), ("displaced-subfolders", clashes)):
             texts, rest = _as_warnings(problems)
             self._logged |= frozenset(rest)
             for problem in rest:
@@ -542,4 +552,13 @@ def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool | 
         [who for who in those if not (in_domain is not False and accounts.is_domain_account(who))]
         for those in (access.users, access.groups)
     )
-    return tuple(accounts.invisible_accounts(values) if in_domain else ()) or missing(users=users, groups=groups)
+    if in_domain and (invisible := tuple(accounts.invisible_accounts(values))):
+        return invisible
+    problems = []
+    for user in users:
+        for problem in missing(users=[user]):
+            is_group = not missing(groups=[user])
+            problems.append(
+                with_remedy(problem, f": for the group of that name, write @{user}") if is_group else problem
+            )
+    return (*problems, *missing(groups=groups))

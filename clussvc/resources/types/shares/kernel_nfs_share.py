@@ -139,6 +139,7 @@ class KernelNFSShare(NfsType):
 
     def online(self) -> None:
         """Export the directory, start the helper daemons and then the server, and wait until it replies."""
+        self.settle_state()
         values, where = current_values(self), addresses(self.resource)
         for kind, point in (("nfsd", CONTROL), ("rpc_pipefs", PIPES)):
             if mount_at(str(point)) is None:

@@ -160,6 +160,7 @@ class NFSShare(NfsType):
     def online(self) -> None:
         """Start the server and wait until it replies. The grace period begins then."""
         self.stop_during_start = "offline"
+        self.settle_state()
         where, properties = addresses(self.resource)[0], self._properties()
         taken = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address=where)
         if taken:

@@ -123,11 +123,12 @@ def _common_path(one: _Directory, other: _Directory) -> str:
 def _secrets(cluster: ClusterView) -> list[_Directory]:
     """Return Samba's state directories and the keytabs, each path once."""
     servers = cluster.resources(SERVER) + [share for share in cluster.resources(SHARE) if not share.providers(SERVER)]
-    paths = [(server, server.text("StateFolder")) for server in servers]
-    paths += [(user, user.text("Keytab")) for user in cluster.resources(GANESHA) + cluster.resources(_NAME)]
+    users = cluster.resources(GANESHA) + cluster.resources(_NAME)
+    paths = [(server, server.text("StateFolder"), server.state_folder) for server in servers]
+    paths += [(user, user.text("Keytab"), user.path(user.text("Keytab"))) for user in users]
     secrets: dict[str, _Directory] = {}
-    for resource, written in paths:
-        if path := resource.path(written):
+    for resource, written, path in paths:
+        if path:
             secrets.setdefault(path, _Directory(resource=resource, written=written, path=path))
     return [*secrets.values()]
 

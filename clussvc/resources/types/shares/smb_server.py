@@ -46,6 +46,7 @@ from clussvc.resources.types.shares.smb_options import lock_directory
 from clussvc.resources.types.shares.smb_options.identity import keep_sid, last_name
 from clussvc.resources.types.shares.smb_options.properties import Values
 from clussvc.resources.types.shares.smb_shares import setting, table_of
+from clussvc.resources.types.shares.state.choice import samba_accounts, settle_state_folder
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.files import read_or_empty
 from clussvc.system.guarded import GuardedPath
@@ -254,6 +255,11 @@ def create_state(state: GuardedPath) -> None:
     """Create a state directory if it is missing. Raises ClusterError if another user could change it."""
     for directory in (state, state / "private", state / "state"):
         create_root_only("StateFolder", directory)
+
+
+def settle_state(resource: Resource) -> None:
+    """Make StateFolder name the directory that has the accounts of the resource's server. Raises ClusterError."""
+    settle_state_folder(resource, str(STATE_DIRECTORY.default), samba_accounts)
 
 
 def state_of(resource: Resource) -> GuardedPath:

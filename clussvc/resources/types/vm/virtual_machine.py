@@ -484,7 +484,7 @@ class VirtualMachine(ServerType):
 
     @property
     def _can_migrate(self) -> bool:
-        return self.number("MigrationTimeout") > 0 and not self.resource.providers("Physical Disk")
+        return self.number("MigrationTimeout") > 0 and not self.resource.mount_points
 
     def _status(self) -> str:
         return str(self._qmp("query-status")["status"])

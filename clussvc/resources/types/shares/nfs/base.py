@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.sdk.change_checks import access_verdicts
 from clussvc.plugin.sdk.paths import addresses
 from clussvc.plugin.types.base import ResourceType
+from clussvc.resources.types.shares.nfs.common import STATE_DIRECTORY
 from clussvc.resources.types.shares.nfs.exports import open_exports
 from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.rpc import LOCK_PORT, MOUNT_PORT, NFS_PORT, PORTMAP_PORT
 from clussvc.resources.types.shares.overlaps import cache_conflicts, exposed_secrets, overlap_warnings
+from clussvc.resources.types.shares.state.choice import settle_state_folder
+from clussvc.resources.types.shares.state.conflicts import followed_folder, second_servers
 from clussvc.state.hooks.paths import escape_problem
 from clussvc.state.hooks.results import HostNeeds, HostServer, OpenPort, Verdict, Violation
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
@@ -42,11 +46,21 @@ class NfsType(ResourceType):
             yield from _anonymous_user_notes(change.old, change.new)
 
     @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Keep the StateFolder that a start has stored."""
+        return followed_folder(resource, str(STATE_DIRECTORY.default))
+
+    @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
-        """Find exports without a list of clients, overlaps with SMB that have caches, and shared secrets."""
+        """Find exports without a list of clients, overlaps with SMB or secrets, and other servers at the address."""
         yield from open_exports(resource)
         yield from cache_conflicts(resource)
         yield from exposed_secrets(resource)
+        yield from second_servers(resource)
+
+    def settle_state(self) -> None:
+        """Make StateFolder name the directory that has the server's records. Raises ClusterError."""
+        settle_state_folder(self.resource, str(STATE_DIRECTORY.default))
 
     def client_endpoint(self) -> tuple[str, int]:
         """Return where clients connect."""

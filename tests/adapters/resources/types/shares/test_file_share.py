@@ -175,6 +175,7 @@ def test_shares_with_different_state_folders_cannot_share_a_server(site: Site) -
     online(site, docs, site.share("other", SECOND, alone=True, StateFolder="second"))
     refused = site.driver.online(site.share("more", alone=True, StateFolder="third"))
     assert ResourceState.FAILED is refused.state
+    assert "was not true within" not in refused.detail
     assert f"runs the server at {FIRST}: it has StateFolder {site.disk}/.samba and" in refused.detail
 
     subprocess.run(
@@ -267,6 +268,13 @@ def test_a_share_is_served_at_an_ipv6_address(site: Site) -> None:
     online(site, replace(share, providers=(share.providers[0], below)))
     site.add_user("games", where)
     assert "blocks available" in site.client("docs", "ls", where)
+
+
+def test_the_bare_name_of_a_group_gets_a_hint() -> None:
+    values = complete_private(FileShare.info, {"Security": ("users", "grant", "C", "no-such", "grant", "C")})
+    group, unknown = (problem for problem in FileShare.ready(values) if "there is no user" in problem)
+
+    assert ("write @users" in group, "@" in unknown) == (True, False)
 
 
 def test_access_lists_and_hidden_shares(site: Site) -> None:
