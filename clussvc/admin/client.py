@@ -7,8 +7,9 @@ It is used by the command line and by programs::
             print(group["name"], group["state"])
         cluster.change("Group", "move", "SQL", "NODE2")
 
-A target is ``None`` or ``.`` (the local Unix socket), an address or host name with an optional ``:PORT``, or the name
-of a cluster that has a certificate directory. That is ``$CLUSSVC_CERTS`` or ``~/.config/clussvc/NAME/``, and holds
+A target is ``None`` or ``.`` (the local Unix socket), an address or host name with an optional ``:PORT``, the name
+of a cluster that has a certificate directory, or the name of a node of such a cluster or of the local one. The
+directory is ``$CLUSSVC_CERTS`` or ``~/.config/clussvc/NAME/``, and holds
 ``certificate.pem``, ``key.pem``, ``ca.pem`` and ``addresses`` (one HOST:PORT per line), as written by
 ``cluster admincert``.
 
@@ -60,6 +61,7 @@ if TYPE_CHECKING:
 
     from clussvc.admin.node_watch import NodeWatch
     from clussvc.api.results.history import EventRow
+    from clussvc.api.results.objects import NodeRow
     from clussvc.api.results.operations import OperationRow
 
 CALL_TIMEOUT_S = LONGEST_WAITS.outlasting_s(60.0)
@@ -152,17 +154,58 @@ def connect(
     directory = certificate_folder(target)
     addresses = directory / CERTIFICATE_FILES["addresses"]
     if addresses.is_file():
-        client = ClusterClient([TlsEndpoint(*each, directory) for each in _read_endpoints(addresses)], call_timeout_s)
-        if os.environ.get("CLUSSVC_CERTS"):
-            # A directory that was found by the cluster's name needs no such check.
-            _require_name(client, target, directory)
-        return client
+        client = _connect_to_listed(directory, call_timeout_s)
+        # A directory that was found by the cluster's name needs no such check.
+        return _require_name(client, target, directory, call_timeout_s) if os.environ.get("CLUSSVC_CERTS") else client
     try:
         return _local_by_name(target, local, directory, call_timeout_s)
     except ClusterError as problem:
-        if problem.code not in ("unknown-cluster", "access-denied") or not _is_host(target):
+        if problem.code not in ("unknown-cluster", "access-denied"):
             raise
-    return _connect_to_host(target, DEFAULT_PORT, call_timeout_s)
+        if _is_host(target):
+            return _connect_to_host(target, DEFAULT_PORT, call_timeout_s)
+        return _connect_to_remote_node(target, problem, call_timeout_s)
+
+
+def _connect_to_listed(directory: Path, call_timeout_s: float) -> ClusterClient:
+    """Connect to any node that a certificate directory lists."""
+    listed = _read_endpoints(directory / CERTIFICATE_FILES["addresses"])
+    return ClusterClient([TlsEndpoint(host, port, directory) for host, port in listed], call_timeout_s)
+
+
+def _connect_to_node(node: NodeRow, directory: Path, call_timeout_s: float) -> ClusterClient:
+    if not node["admin_port"] or not node["addresses"]:
+        raise ClusterError("cannot-connect", f"Node {node['name']} accepts no remote administration; name another.")
+    endpoints = [TlsEndpoint(address, node["admin_port"], directory) for address in node["addresses"]]
+    return ClusterClient(endpoints, call_timeout_s)
+
+
+def _connect_to_remote_node(name: str, unknown: ClusterError, call_timeout_s: float) -> ClusterClient:
+    """Connect to the node of that name in the clusters that have certificate directories, or raise ``unknown``.
+
+    Every cluster must answer, because several may have a node of that name.
+    """
+    nodes: dict[Path, NodeRow] = {}
+    for directory in _certificate_directories():
+        if not (directory / CERTIFICATE_FILES["addresses"]).is_file():
+            continue
+        try:
+            with _connect_to_listed(directory, min(call_timeout_s, CONNECT_TIMEOUT_S)) as client:
+                node = client._node_named(name)
+        except ClusterError as problem:
+            template = "{unknown} Cluster {cluster!r} could not be queried for a node of that name: {problem}"
+            message = Message(template, unknown=unknown.message, cluster=directory.name, problem=problem.message)
+            raise ClusterError(unknown.code, message) from problem
+        if node is not None:
+            nodes[directory] = node
+    if not nodes:
+        raise unknown
+    if len(nodes) > 1:
+        template = "The clusters {clusters} each have a node {name}. Give the cluster's name or the node's address."
+        clusters = ", ".join(directory.name for directory in nodes)
+        raise ClusterError("unknown-cluster", Message(template, clusters=clusters, name=name))
+    directory, node = nodes.popitem()
+    return _connect_to_node(node, directory, call_timeout_s)
 
 
 def _connect_to_host(host: str, port: int, call_timeout_s: float) -> ClusterClient:
@@ -217,14 +260,30 @@ def listed_target(line: str) -> str:
     return f"{host.rstrip(':')}:{DEFAULT_PORT}" if host else ""
 
 
-def _require_name(client: ClusterClient, name: str, directory: Path) -> None:
+def _require_name(client: ClusterClient, name: str, directory: Path, call_timeout_s: float) -> ClusterClient:
+    """Return the client if the name is that of its cluster, or a client of the node with that name."""
     known = str(client.call("Cluster", "version")["cluster"])
-    if known.casefold() != name.casefold() and not client._has_host(name):
-        client.close()
+    if known.casefold() == name.casefold() or client._has_host(name):
+        return client
+    with client:
+        node = client._node_named(name)
+    if node is None:
         raise ClusterError(
             "unknown-cluster",
             f"{directory} (CLUSSVC_CERTS) is for cluster {known!r}, not for {name!r}; nothing was done.",
         )
+    return _connect_to_node(node, directory, call_timeout_s)
+
+
+def _other_local_node(client: ClusterClient, cluster: str, node: NodeRow, call_timeout_s: float) -> ClusterClient:
+    """Return a client of another node of this machine's cluster. Without a certificate, the local service stands in."""
+    directory = certificate_folder(cluster)
+    if (directory / CERTIFICATE_FILES["certificate"]).is_file():
+        client.close()
+        return _connect_to_node(node, directory, call_timeout_s)
+    client.meant_node = node["name"]
+    client.notes.append(f"The local node answers in place of {node['name']}, because {directory} has no certificate.")
+    return client
 
 
 def _local_by_name(name: str, here: UnixEndpoint, directory: Path, call_timeout_s: float) -> ClusterClient:
@@ -235,9 +294,12 @@ def _local_by_name(name: str, here: UnixEndpoint, directory: Path, call_timeout_
         if problem.code != "service-not-running":
             raise
     else:
-        known = str(client.call("Cluster", "version")["cluster"])
-        if known.casefold() == name.casefold() or client._has_host(name):
+        version = client.call("Cluster", "version")
+        known = str(version["cluster"])
+        if name.casefold() in (known.casefold(), version["node"].casefold()) or client._has_host(name):
             return client
+        if node := client._node_named(name):
+            return _other_local_node(client, known, node, call_timeout_s)
         client.close()
         local = f"this machine belongs to cluster {known!r}"
     raise ClusterError(
@@ -309,6 +371,8 @@ class ClusterClient:
         self._had_notes = False
         self.cluster_address = ""
         """The cluster's own address, if the target led to it."""
+        self.meant_node = ""
+        """The node that the target named, if another one answers in its place."""
         self.notes: list[str] = []
         """Notes that came with the answers so far, without duplicates; for example, that the data may be stale."""
         self.always: dict[str, Any] = {}
@@ -329,6 +393,11 @@ class ClusterClient:
         """Return whether this is the cluster's address, or its network name."""
         hosts = self._hosts()
         return host.strip("[]") in hosts.get("addresses", ()) or host.lower() in hosts.get("names", ())
+
+    def _node_named(self, name: str) -> NodeRow | None:
+        """Return the node with that name, if there is one."""
+        nodes: list[NodeRow] = self._invoke("Node", "status", (), {}).get("ok", [])
+        return next((node for node in nodes if node["name"].casefold() == name.casefold()), None)
 
     def _learn_nodes(self, target: TlsEndpoint) -> None:
         """If the target is the cluster address, add the nodes, which also answer while that moves or is offline."""

@@ -25,6 +25,7 @@ PROPERTIES: Final = {
     r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout limits every call",
     r"(Same|Cross)Subnet(Delay|Threshold)": "see TimingProfile",
     r"ClusterLog(Level|Size)": "see cluster log",
+    r"RestartDelay": "the first restart is immediate, and the delay grows with each further failure",
     r"DllName": "a type is found by its name",
 }
 """Patterns of the common properties that are ignored, each with a hint for the user.

@@ -202,6 +202,10 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
 
 def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
     """Return the selected clusters; by default those in which the answering node is a host."""
+    if session.client.meant_node and (invocation.scope.cluster is None or "local" in invocation.options):
+        raise UsageError(
+            f"{session.client.meant_node} cannot be reached without a certificate. Name it as CLUSTER:HOST."
+        )
     named = invocation.scope.cluster or (invocation.args[0] if invocation.args else None)
     found: list[dict[str, Any]] = [*map(dict, session.call(api.nlb.clusters(named)))]
     if named is None:

@@ -17,7 +17,7 @@ WAIT_S_MAX: Final = 86_400
 
 _OF_QUERIES: Final = (
     option("--output", kinds.Choice("text", "json", "yaml"), "The output format.", "-o"),
-    option("--cluster", kinds.Word("name"), "A remote cluster: its name, or HOST:PORT of a node."),
+    option("--cluster", kinds.Word("name"), "A remote cluster: its name, or a node's name or HOST:PORT."),
     option("--socket", kinds.FILE, "The socket of the local cluster service."),
 )
 _OF_LOCAL_CHANGES: Final = (

@@ -94,8 +94,8 @@ def status(session: Session, name: str | None) -> Screen:
 
 
 def name_or_local(session: Session, name: str | None) -> str:
-    """Return the given node name, or else that of the answering node."""
-    return name or str(session.call(api.node.local())["name"])
+    """Return the given node name, or else that of the command's target or of the answering node."""
+    return name or session.client.meant_node or str(session.call(api.node.local())["name"])
 
 
 @change("node add", local=True)
@@ -264,8 +264,8 @@ def stop(session: Session, node: str | None) -> Screen:
 
     If the cluster would lose quorum, this needs --force.
     """
-    local = name_or_local(session, None)
-    name = node or local
+    local = str(session.call(api.node.local())["name"])
+    name = name_or_local(session, node)
     session.progress(f"Stopping the cluster service on node '{name}'...\n")
     if avoid := session.call(api.node.drain_plan(name))["avoid"]:
         session.change(api.node.stop_avoiding(name, avoid))

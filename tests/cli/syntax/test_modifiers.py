@@ -191,6 +191,22 @@ def test_filters_narrow_listings(run):
     assert run("cluster res /group:NONE")[0] == 5013 & 0xFF
 
 
+def test_the_local_host_does_not_stand_in_for_the_target(run):
+    assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2")[0] == 0
+
+    code, _, err = run("nlb stop /cluster:NODE2")
+
+    assert code == 87 and "NODE2 cannot be reached" in err
+    assert "(NODE2) stopped" in run("nlb stop FARM:NODE2 /cluster:NODE2")[1]
+
+
+def test_the_restart_delay_of_windows_is_ignored_with_a_note(run):
+    code, _, err = run("cluster res DBApp /prop RestartDelay=500 Description=kept")
+
+    assert code == 0 and "RestartDelay has no meaning here" in err
+    assert "kept" in run("cluster res DBApp /prop")[1]
+
+
 def test_local_does_not_redirect_a_command_for_another_host(run):
     assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2")[0] == 0
     before = run("cluster res FARM /priv")[1]
