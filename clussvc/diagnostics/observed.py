@@ -57,13 +57,22 @@ def was_stopped(node: Node) -> bool:
     return not node.up and (node.stopped or isinstance(node.down_because, HandedOver))
 
 
+def is_unheard_member(node: Node, view: LiveView) -> bool:
+    """Return whether only the log knows a node as up, as after a forced quorum until its lease must have expired.
+
+    This service has never had a heartbeat from it, and the other nodes do not hear it either.
+    """
+    peer = view.peers.get(node.id)
+    return node.up and peer is not None and peer.silent_ms is None and node.id not in view.running
+
+
 def node_state(node: Node, view: LiveView) -> NodeState:
     """Return the observed state of a node.
 
     One that is not a member cannot know which other nodes are, except that a stopped node has not been heard since.
     """
     if is_current(view):
-        return node.state
+        return NodeState.UNKNOWN if is_unheard_member(node, view) else node.state
     if node.id == view.node:
         return NodeState.JOINING if view.holds_quorum or node.joining else NodeState.NO_QUORUM
     peer = view.peers.get(node.id)

@@ -2,14 +2,40 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Final
 
+from clussvc.admin.access import ClusterAccess
+from clussvc.admin.many import DryRun
+from clussvc.diagnostics.observed import is_current, is_unheard_member
 from clussvc.groups.impact.losses import listed
 from clussvc.model.config import Config
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, object_exists
+from clussvc.model.win32 import Win32
 from clussvc.state.updates import EvictNode, Update
+
+DOWN_WAIT_S: Final = 30.0
+"""How long an eviction waits for a silent node to be declared down. Clients wait longer for their answer."""
+DOWN_POLL_S: Final = 0.1
+
+
+def await_declared_down(access: ClusterAccess, node: Node) -> Report | None:
+    """Wait while a node counts as up although nobody hears it, as after a forced quorum. Refuse if that lasts."""
+    deadline_s = time.monotonic() + (0 if isinstance(access, DryRun) else DOWN_WAIT_S)
+    while is_current(view := access.view()) and is_unheard_member(access.config().nodes.get(node.id, node), view):
+        if time.monotonic() >= deadline_s:
+            return Report.of(
+                "node-up",
+                Win32.NODE_UP,
+                "Node {node} is unreachable, but has not been declared down yet. Repeat the command when it is Down.",
+                node=node.name,
+            )
+        time.sleep(DOWN_POLL_S)
+    return None
 
 
 def eviction_notes(config: Config, update: Update) -> Iterator[str]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin import fencing
+from clussvc.admin.checks.eviction import await_declared_down
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
@@ -21,7 +22,7 @@ from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import RequestId
+from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
@@ -230,8 +231,13 @@ class NodeHandler(Handler):
 
     @makes(api.node.evict)
     def evict(self, name: str) -> Update:
-        return updates.EvictNode(node=self.node(name).id)
+        return updates.EvictNode(node=self._node_to_remove(name))
 
     @makes(api.node.replace)
     def replace(self, name: str) -> Update:
-        return updates.EvictNode(node=self.node(name).id, replace=True)
+        return updates.EvictNode(node=self._node_to_remove(name), replace=True)
+
+    def _node_to_remove(self, name: str) -> NodeId:
+        node = self.node(name)
+        raise_if_refused(await_declared_down(self.access, node))
+        return node.id

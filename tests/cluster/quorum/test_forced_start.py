@@ -163,3 +163,19 @@ def test_resetquorumlog_rebuilds_the_damaged_log_of_a_single_node(directory: Pat
             node.stop_service()
             node.wait_service_exit()
         assert node.log.read_text().count("log.reset") == 1
+
+
+def test_dead_nodes_are_not_up_after_a_forced_quorum_and_can_be_replaced_at_once(directory: Path) -> None:
+    with Lab(directory=directory / "replace", nodes=2) as lab:
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE)
+        first, second = lab.nodes
+        first.crash()
+        second.crash()
+        second.boot()
+        second.start_service("/forcequorum:NODE2")
+        eventually(lambda: cluster.is_active_member(second), "NODE2 is an active member")
+
+        assert cluster.node_states(second)["NODE1"] in ("Unknown", "Down")
+        assert "clj1-" in cluster.command("node", "NODE1", "/replace", "/yes", on=second)
+        assert_one_forced_quorum(cluster, second)
