@@ -7,7 +7,7 @@ an internal-only network moves no group.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from clussvc.model.config import Config
 from clussvc.model.facts.groups.candidates import CandidateLostNetwork
@@ -29,12 +29,19 @@ from clussvc.state.resources.known_types import has_capability
 
 
 def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
-    """Return the private properties as the resource type on the node needs them.
+    """Return the private properties as the resource type on the node needs them."""
+    return with_interface(config, resource, resource.effective_private, node)
+
+
+def with_interface(
+    config: Config, resource: Resource, values: Mapping[str, PropertyValue], node: NodeId
+) -> dict[str, PropertyValue]:
+    """Return values of the resource as its type's code gets them, which knows interfaces but no cluster networks.
 
     If Network names a cluster network, it is replaced by the node's interface on that network. If the node has none, it
     is left empty, so that the subnet selects the interface.
     """
-    private = resource.effective_private
+    private = dict(values)
     key = next((name for name in private if name.casefold() == "network"), "")
     if not key or not has_capability(config, resource, Capability.FLOATING_ADDRESS) or node not in config.nodes:
         return private

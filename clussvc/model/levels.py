@@ -26,6 +26,8 @@ VICTIMS_LEVEL: Final = 5
 """From this level on, ``apply`` does not count the crash of a shared monitor against its resources and groups."""
 PACING_LEVEL: Final = 5
 """From this level on, a planned move may wait for its turn, and may be changed or cancelled meanwhile."""
+REFERENCES_LEVEL: Final = 5
+"""From this level on, declarations have ``refers_to``, and all private properties with it follow a rename."""
 LEVEL_MIN: Final = 4
 """The oldest level at which this release runs: that of the previous release."""
 LEVEL_MAX: Final = 5

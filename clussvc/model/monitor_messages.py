@@ -170,6 +170,8 @@ class ResourceSpec:
     """The mount points of the disks on which only its paths make it depend. They are not among ``providers``."""
     state_folders: tuple[StateFolderSpec, ...] = ()
     """For a file server or a share: the directories that may have the server's state."""
+    reference_ids: Mapping[str, PropertyValue] = field(default_factory=dict)
+    """The private properties that name other objects, with the ids of those in place of their names."""
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

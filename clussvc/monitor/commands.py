@@ -88,6 +88,8 @@ class CommandHandler:
             problem = added_mount_problem(slot.spec, spec)
             if problem:
                 self._states.fail(slot, problem)
+        if spec.base_name != slot.spec.base_name:
+            self._rename_replica(slot.spec.base_name, spec.base_name)
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
@@ -100,6 +102,12 @@ class CommandHandler:
         elif slot.state is ResourceState.OFFLINE:
             slot.want_open = slot.expected is None
             self._states.advance(slot)
+
+    def _rename_replica(self, old: str, new: str) -> None:
+        """Keep a renamed replica with the primary that has promoted it, because they are suspended together."""
+        for slot in self._states.slots.values():
+            if old and slot.handle.replica_name.casefold() == old.casefold():
+                slot.handle.replica_name = new
 
     def _expect(self, slot: ResourceSlot) -> None:
         """Cancel the preparation for an abandoned live migration, and prepare for a new one. Like any start, that needs

@@ -256,6 +256,7 @@ class StateTable:
             self.calls.begin(slot, CallKind.OPEN, lambda: self._entry.open_offline(slot), short_timeout_ms(slot))
         elif slot.want_reload and slot.state is ResourceState.ONLINE:
             slot.want_reload = False
+            slot.handle.follow_renames(slot.spec)
             slot.handle.report_restart_pending(slot.spec)
             if changed := slot.handle.changed_in(slot.spec):
                 work = partial(self._entry.reload, slot, slot.spec, changed)

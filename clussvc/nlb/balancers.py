@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
 
 from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
@@ -138,21 +137,6 @@ def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, 
         for rule in map(parse_rule, list_property(balancer.private, "PortRules"))
         if isinstance(rule, PortRule) and _follows(config, rule, followed)
     ]
-
-
-def rules_after_rename(config: Config, renamed: Resource, name: str) -> list[tuple[Resource, tuple[str, ...]]]:
-    """Return the load-balancing resources whose port rules name a renamed resource, each with its updated rules."""
-
-    def rewritten(text: str) -> str:
-        rule = parse_rule(text)
-        if isinstance(rule, str) or not _follows(config, rule, renamed):
-            return text
-        named = config.resource_named(rule.resource)
-        assert named is not None
-        return replace(rule, resource=name + named.name.removeprefix(renamed.name)).text()
-
-    balancers = {balancer.id: balancer for balancer, _ in rules_following(config, renamed)}
-    return [(each, tuple(map(rewritten, list_property(each.private, "PortRules")))) for each in balancers.values()]
 
 
 def _follows(config: Config, rule: PortRule, resource: Resource) -> bool:

@@ -39,6 +39,9 @@ NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
 LATER_FIELDS is the counterpart for the classes of the configuration.
 """
 
+NEW_TRAITS: Final[Mapping[str, int]] = {"refers_to": 17, "name_key": 17}
+"""The format version that added each of these fields to ``PropertyInfo``. ``for_level`` removes them below it."""
+
 _OPTIONAL_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "CreateApiToken": ("groups",),
     "EvictNode": ("replace",),
@@ -128,6 +131,10 @@ def format_of(update: Update) -> int:
     if isinstance(update, (CreateCluster, SetLevel)):
         # Only nodes that support the new level may continue past this entry.
         return FORMAT_OF_LEVEL[min(max(update.level, LEVEL_MIN), LEVEL_MAX)]
+    if isinstance(update, RegisterType):
+        properties = update.declaration.private
+        traits = (version for name, version in NEW_TRAITS.items() if any(getattr(one, name) for one in properties))
+        return max(traits, default=BASE_FORMAT)
     tag = tag_of(type(update))
     used = (version for name, version in NEW_FIELDS.get(tag, {}).items() if getattr(update, name))
     return max(used, default=NEW_UPDATES.get(tag, BASE_FORMAT))

@@ -279,6 +279,26 @@ def test_an_added_provider_starts_first_and_a_rollback_removes_it():
     assert world.access.running("Shop") == dict.fromkeys(NODES, "/v1")
 
 
+def test_a_rollback_follows_the_renames_of_other_objects():
+    def release(line):
+        address = {**ADDRESS, "Parameters": {**ADDRESS["Parameters"], "Network": "Cluster Network 1"}}
+        return {"groups": {"WEB": {**single(line, IP=address)["groups"]["WEB"], "SoftDependencies": ["DB"]}}}
+
+    world = Deployed(single())
+    world.send(api.group.create("DB"))
+    for line in ("/v2", "/v3"):
+        assert world.run(api.deployment.apply(release(line)))["status"] == "succeeded"
+    second = history(world)[-2][0]
+    world.send(api.network.rename("Cluster Network 1", "Public LAN"))
+    world.send(api.group.rename("DB", "SQL"))
+
+    assert world.run(api.deployment.roll_back("WEB", second))["status"] == "succeeded"
+    config = world.access.config()
+    assert config.resource_named("App").private["CommandLine"] == "/v2"
+    assert config.resource_named("IP").private["Network"] == "Public LAN"
+    assert config.group_named("WEB").soft_dependencies == ("SQL",)
+
+
 def test_a_resource_that_the_file_lacks_is_kept():
     world = Deployed(web(more={"Side": program("/side")}))
 

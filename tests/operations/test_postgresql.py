@@ -249,9 +249,11 @@ def test_data_that_were_promoted_meanwhile_are_not_confirmed_again(world):
     [
         api.resource.delete("SQL Primary"),
         api.cluster.change_many([*map(api.resource.delete, ("SQL Primary", "SQL IP")), api.group.delete("SQL")]),
+        api.resource.rename("SQL Primary", "Other"),
+        api.group.rename("SQL", "OTHER"),
     ],
 )
-def test_nothing_is_deleted_from_a_locked_group(world, deletion):
+def test_nothing_is_deleted_or_renamed_in_a_locked_group(world, deletion):
     number = run_until(world, RESTORE, "restore.install")
 
     with pytest.raises(Failed, match=r"Operation 1 \(restore of SQL\)"):

@@ -1,7 +1,7 @@
 """Ordinary changes to an object that an operation has locked. Most only get a note.
 
-A deletion is refused. So is any change of the configuration of a group that is being deployed, because it would reach
-instances untested, and a revert would discard it.
+A deletion is refused, and so is a rename, because locks and steps hold names. So is any change of the configuration of
+a group that is being deployed, because it would reach instances untested, and a revert would discard it.
 """
 
 from __future__ import annotations
@@ -38,13 +38,15 @@ _CONFIGURING = (
 )
 
 
-def deletion_refusal(config: Config, update: Update, own_operation: int) -> Report | None:
-    """Refuse to delete a locked group or one of its resources, except for the operation that has the lock."""
+def locked_name_refusal(config: Config, update: Update, own_operation: int) -> Report | None:
+    """Refuse to delete or rename a locked group or one of its resources, except for the operation with the lock."""
     others = tuple(operation for operation in running(config.operations) if operation.number != own_operation)
     if not others:
         return None
     deletions = (part for part in flattened(update) if isinstance(part, DeleteGroup | DeleteResource))
     locks = [lock for deletion in deletions for lock in _objects_of(config, deletion)]
+    for rename in (part for part in flattened(update) if isinstance(part, updates.Rename)):
+        locks += _configured_groups(config, rename)
     return lock_refusal(replace(config, operations=others), locks)
 
 

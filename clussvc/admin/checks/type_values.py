@@ -21,6 +21,7 @@ from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
+from clussvc.groups.networks import with_interface
 from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -182,8 +183,9 @@ def _objection(
         return None, {}
     if check_private(info, resource.private):
         return _narrower_refusal(config, resource, names), {}  # The values are incomplete, or ``apply`` refuses them.
+    values = with_interface(config, resource, resource.private, access.node_id())
     try:
-        problems = access.value_problems(info.name, complete_private(info, resource.private))
+        problems = access.value_problems(info.name, complete_private(info, values))
     except ClusterError as error:
         _note_unchecked(outcome, resource, error.message, timed_out=error.retryable)
         return None, {}

@@ -17,10 +17,11 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.eviction import eviction_notes
-from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, lock_notes
+from clussvc.admin.checks.locks import deployment_refusal, lock_notes, locked_name_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.paths.mount_notes import mount_notes
 from clussvc.admin.checks.probes import start_refusal
+from clussvc.admin.checks.renames import rename_refusal
 from clussvc.admin.checks.tasks import parallel_task_refusal, running_task_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
@@ -53,6 +54,7 @@ from clussvc.model.user_input.text import sanitize
 from clussvc.state import updates
 from clussvc.state.expectations import IS_STAYING
 from clussvc.state.recent_requests import recent_refusal
+from clussvc.state.references import Referent
 from clussvc.state.resources.known_types import find_type, type_names
 from clussvc.state.updates import Update
 from clussvc.system.syscalls import wall_ms
@@ -252,8 +254,8 @@ class Handler:
         )
         refusal = refusal or parallel_task_refusal(self.config, proposed)
         if refusal is None and not self.in_batch:
-            refusal = deletion_refusal(self.config, proposed, self.caller.operation)
-            refusal = refusal or deployment_refusal(self.config, proposed, self.caller.operation)
+            refusal = deployment_refusal(self.config, proposed, self.caller.operation)
+            refusal = refusal or locked_name_refusal(self.config, proposed, self.caller.operation)
             refusal = refusal or start_refusal(self.access, proposed, self.notes)
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
             self.notes += mount_notes(self.config, proposed, self.access.node_id())
@@ -378,6 +380,12 @@ class Handler:
         if found is None:
             raise Refused(reports.network_not_found(name))
         return found
+
+    def renaming(self, kind: str, referent: Referent, new_name: str) -> Update:
+        """Return the update that renames an object, unless that would break a reference."""
+        name = self.new_name(kind, new_name)
+        raise_if_refused(rename_refusal(self.access, self.config, kind, referent, name))
+        return updates.Rename(kind=kind, id=str(referent.id), name=name)
 
     def new_name(self, kind: str, name: str) -> str:
         """Validate a new name, and return it in its stored form."""

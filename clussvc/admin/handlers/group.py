@@ -134,7 +134,7 @@ class GroupHandler(Handler):
 
     @makes(api.group.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        return updates.Rename(kind="group", id=self.group(name).id, name=self.new_name("group", new_name))
+        return self.renaming("group", self.group(name), new_name)
 
     @makes(api.group.move)
     def move(self, name: str, to: str | None = None) -> Update:

@@ -54,7 +54,7 @@ class NetworkHandler(Handler):
 
     @makes(api.network.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        return updates.Rename(kind="network", id=self.network(name).id, name=self.new_name("network", new_name))
+        return self.renaming("network", self.network(name), new_name)
 
     @makes(api.network.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

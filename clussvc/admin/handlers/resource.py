@@ -11,7 +11,7 @@ from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import move_to_newest_files, path_refusal
 from clussvc.admin.checks.forced_promotion import promotion_risks
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
-from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
+from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.checks.network.primary_address import with_primary_address
 from clussvc.admin.checks.paths.implied_requests import (
     with_implied_disabling,
@@ -161,7 +161,7 @@ class ResourceHandler(Handler):
 
     @makes(api.resource.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        return rename_update(self.config, self.resource(name), self.new_name("resource", new_name))
+        return self.renaming("resource", self.resource(name), new_name)
 
     @makes(api.resource.move)
     def move(self, name: str, group: str, follow_paths: bool = True) -> Update:

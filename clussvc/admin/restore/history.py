@@ -30,6 +30,7 @@ from clussvc.model.config import Config
 from clussvc.model.properties.common import find_property
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression
+from clussvc.model.resources.references import Reference, renamed_plain
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
 from clussvc.state.audit_trail import TEXT_LENGTH_MAX
 from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES
@@ -151,8 +152,12 @@ def _name_in_values(found: EarlierState, former: Key, later: str) -> None:
         rename_references(values, former[0], later, former[1])
 
 
-def rename_references(values: dict[str, Any], kind: str, old: str, new: str) -> None:
-    """Replace the name of an object of that kind in the values of another object."""
+def rename_references(values: dict[str, Any], kind: str, old: str, new: str, private: Iterable[Reference] = ()) -> None:
+    """Replace the name of an object of that kind in the values of another, whose type has these references."""
+    for reference in private:
+        key = PRIVATE + reference.name
+        if reference.refers_to == kind and key in values:
+            values[key] = renamed_plain(values[key], reference, {old.casefold(): new})
     if kind == "resource" and values.get(ALTERNATIVES):
         sets = parse_expression(values[ALTERNATIVES])
         values[ALTERNATIVES] = format_expression((new if one == old else one for one in each) for each in sets)

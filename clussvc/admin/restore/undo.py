@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from clussvc.admin.document.layout import WISH
+from clussvc.admin.document.layout import TYPE, WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.model.config import Config
@@ -23,6 +23,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.properties.common import find_property
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
 from clussvc.model.reports import Report
+from clussvc.model.resources.references import Reference, references_of_type
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.win32 import Win32
@@ -39,6 +40,7 @@ from clussvc.state.object_values import (
     config_objects,
     values_of,
 )
+from clussvc.state.resources.known_types import find_type
 from clussvc.system.codec import to_plain
 
 CONFLICTS_MAX: Final = 5
@@ -131,7 +133,7 @@ def state_without(
     Raises CannotUndo. Conflicts are ignored unless ``check`` is set, since the first steps of a large undo look like
     later changes. ``cursor`` is the event that the administrator has named.
     """
-    touched = _follow(change, later)
+    touched = _follow(config, change, later)
     if obstacles := [text for each in touched for text in _obstacles(each)]:
         raise CannotUndo(cursor, obstacles)
     present = {(kind, each.name): each for (kind, _), each in config_objects(config).items()}
@@ -146,13 +148,14 @@ def state_without(
             _add_earlier_values(found, config, each, item)
     if check and conflicts:
         raise CannotUndo(cursor, [*dict.fromkeys(conflicts)], "undo-conflict")
+    references = {(each.kind, each.former or each.name): _private_references(config, each) for each in touched}
     for (kind, former), name in found.renamed.items():
-        for values in found.values.values():
-            rename_references(values, kind, name, former)
+        for key, values in found.values.items():
+            rename_references(values, kind, name, former, references.get(key, ()))
     return found
 
 
-def _follow(change: Sequence[HistoryEntry], later: Sequence[HistoryEntry]) -> list[_Touched]:
+def _follow(config: Config, change: Sequence[HistoryEntry], later: Sequence[HistoryEntry]) -> list[_Touched]:
     """Combine the values of the change by object, and note the later changes of these objects."""
     touched: dict[Key, _Touched] = {}
     cursors = {entry.cursor for entry in change}
@@ -161,7 +164,7 @@ def _follow(change: Sequence[HistoryEntry], later: Sequence[HistoryEntry]) -> li
         for value in entry.record.changes:
             key = value.kind, value.object
             if value.name in NAME_PROPERTIES and None not in (value.old, value.new):
-                _rename(touched, value.kind, str(value.old), value.object)
+                _rename(config, touched, value.kind, str(value.old), value.object)
             if own:
                 _record(touched.setdefault(key, _Touched(kind=value.kind, name=value.object)), value)
             elif key in touched:
@@ -171,13 +174,23 @@ def _follow(change: Sequence[HistoryEntry], later: Sequence[HistoryEntry]) -> li
     return [each for each in touched.values() if not (each.created and each.deleted)]
 
 
-def _rename(touched: dict[Key, _Touched], kind: str, old: str, new: str) -> None:
+def _rename(config: Config, touched: dict[Key, _Touched], kind: str, old: str, new: str) -> None:
     for each in touched.values():
-        rename_references(each.old, kind, old, new)
-        rename_references(each.new, kind, old, new)
+        references = _private_references(config, each)
+        rename_references(each.old, kind, old, new, references)
+        rename_references(each.new, kind, old, new, references)
     if (renamed := touched.get((kind, old))) is not None and not renamed.deleted and (kind, new) not in touched:
         renamed.name = new
         touched[kind, new] = touched.pop((kind, old))
+
+
+def _private_references(config: Config, touched: _Touched) -> list[Reference]:
+    """Return the references among the private properties of a resource, which may have been deleted."""
+    if touched.kind != "resource":
+        return []
+    present = config.resource_named(touched.name)
+    info = find_type(config, touched.old.get(TYPE) or touched.new.get(TYPE) or (present.type if present else ""))
+    return references_of_type(info) if info else []
 
 
 def _record(touched: _Touched, value: ValueChange) -> None:

@@ -58,7 +58,7 @@ REQUESTS: Final = {
     "too-many-requests": "The node is busy with other requests and did nothing. Try again, or use another node.",
     "unauthenticated": "The HTTP request has no valid token or client certificate.",
     "unknown-cluster": (
-        "This machine has no certificates for the named cluster, or the join token is for another cluster."
+        "This machine has no certificates for the named cluster or node, or the join token is for another cluster."
     ),
     "unknown-role": "There is no such role. The message lists the roles.",
     "unsupported-media-type": "The HTTP request lacks the header 'Content-Type: application/json'.",
@@ -149,6 +149,7 @@ CONFIGURATION: Final = {
         "A resource has written more private properties, or longer ones, than the limits allow."
     ),
     "read-only-property": "The property cannot be set directly. The message names the command that changes it.",
+    "rename-needs-level": "A private property names the object, and can follow a rename only from functional level 5.",
     "resource-disabled": "The resource is disabled. Run 'cluster resource enable'.",
     "resource-followed": "A port rule of a load-balanced cluster follows the resource. Change that rule first.",
     "resource-not-found": "There is no such resource.",

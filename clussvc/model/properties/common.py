@@ -25,6 +25,7 @@ from clussvc.model.user_input.units import DWORD_MAX, PLAIN, Quantity
 
 if TYPE_CHECKING:
     from clussvc.model.monitor_messages import PropertyValue
+    from clussvc.model.resources.traits import ObjectKind
 
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
@@ -64,6 +65,8 @@ class PropertyDef(NamedTuple):
     """For milliseconds of a resource: a smaller value causes a warning that seconds were probably meant."""
     in_forms: bool = True
     """False if the console changes it with buttons, not in a form."""
+    refers_to: ObjectKind = ""
+    """The kind of object that the value names. It follows the renames of those objects."""
     label: str = ""
     """The readable name that the console shows beside the real one. A name of one word needs none."""
     doc: str = ""
@@ -89,6 +92,10 @@ def _flag(
 
 def _texts(name: str, attribute: str, doc: str, *, level: int = 0, label: str = "") -> PropertyDef:
     return PropertyDef(name=name, kind="M", attribute=attribute, default=(), level=level, label=label, doc=doc)
+
+
+def _groups(name: str, attribute: str, doc: str, *, label: str) -> PropertyDef:
+    return _texts(name, attribute, doc, label=label)._replace(refers_to="group")
 
 
 def _name(name: str = "Name") -> PropertyDef:
@@ -431,6 +438,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         name="FailoverFollows",
         kind="S",
         attribute="failover_follows",
+        refers_to="group",
         doc="A group whose node is the first choice in a failover, even against soft anti-affinity.",
     ),
     PropertyDef(
@@ -453,25 +461,25 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         "Class names. Groups that share one never start on the same node.",
         label="Strict anti-affinity classes",
     ),
-    _texts(
+    _groups(
         "FirmDependencies",
         "firm_dependencies",
         "Groups that must be online, on any node, for this group to run.",
         label="Needs these groups",
     ),
-    _texts(
+    _groups(
         "FirmLocalDependencies",
         "firm_local_dependencies",
         "Groups that must be online on the same node for this group to run.",
         label="Needs these groups on its node",
     ),
-    _texts(
+    _groups(
         "SoftDependencies",
         "soft_dependencies",
         "Groups that start before this group, if they are starting at all.",
         label="Prefers to start after",
     ),
-    _texts(
+    _groups(
         "SoftLocalDependencies",
         "soft_local_dependencies",
         "Groups whose nodes this group prefers.",

@@ -18,10 +18,10 @@ from typing import Any, Final, Literal, get_args
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
-from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.levels import LEVEL_MAX, REFERENCES_LEVEL
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.traits import ADDRESS_KIND, Capability, State, Syntax, Unit
+from clussvc.model.resources.traits import ADDRESS_KIND, Capability, ObjectKind, State, Syntax, Unit
 from clussvc.model.security.mask import MASK
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 from clussvc.model.user_input import units
@@ -85,6 +85,10 @@ class PropertyInfo:
     """For a list, a regular expression for the start of an item. Other text after a comma continues the last item."""
     comma_after: str = ""
     """With ``item_start``, a regular expression that must occur in an item before it can contain a comma."""
+    refers_to: ObjectKind = ""
+    """The value names such objects, and follows their renames; see ``ObjectKind``. It needs ``api_version=3``."""
+    name_key: str = ""
+    """With ``refers_to``: each item has words, quoted as in a shell, and the name is in ``KEY=NAME``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -223,10 +227,12 @@ def has_traits(info: TypeDeclaration) -> bool:
 
 def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
     """Return what to register at that functional level: the declaration without the defaults of later properties,
-    which an older node would pass to a type that does not know them.
+    which an older node would pass to a type that does not know them, and without later traits.
     """
     first = max(level + 1, DEFAULTS_LEVEL)
     private = tuple(replace(known, default=None) if known.level >= first else known for known in info.private)
+    if level < REFERENCES_LEVEL:
+        private = tuple(replace(known, refers_to="", name_key="") if known.refers_to else known for known in private)
     return replace(info, private=private)
 
 
@@ -434,7 +440,7 @@ def declaration_problem(info: TypeDeclaration) -> str:
 
 
 def _trait_problem(known: PropertyInfo) -> str:
-    for trait, choices in (("unit", Unit), ("state", State), ("syntax", Syntax)):
+    for trait, choices in (("unit", Unit), ("state", State), ("syntax", Syntax), ("refers_to", ObjectKind)):
         value, allowed = getattr(known, trait), get_args(choices)
         if value not in allowed:
             return f"has the {trait} {value!r}; use one of: {', '.join(filter(None, allowed))}"
@@ -442,6 +448,10 @@ def _trait_problem(known: PropertyInfo) -> str:
         return "has a unit, so it must be of kind D"
     if (known.item_start or known.syntax in ("settings", "text")) and known.kind != "M":
         return "has the syntax of a list, so it must be of kind M"
+    if known.refers_to and (known.kind == "D" or known.secret):
+        return "has refers_to, so it must be of kind S or M, and not secret"
+    if known.name_key and not known.refers_to:
+        return "has a name_key, so it needs refers_to"
     try:
         re.compile(known.item_start)
         re.compile(known.comma_after)

@@ -26,6 +26,12 @@ full path. ``settings`` is a list of NAME=VALUE, in which a comma separates item
 is any other list with commas in its items. Other lists are split at every comma outside quotes.
 """
 
+ObjectKind = Literal["", "network", "node", "group", "resource"]
+"""The kind of object that a property names. The string, or each item of a list, is one name. A node's name may be
+followed by a space or ``=`` and further text. The cluster rewrites the value when the object is renamed. A running
+resource then has the new value in its properties, without a call of ``reload`` or a restart.
+"""
+
 State = Literal["", "runtime", "volatile", "commanded", "learned", "one-shot"]
 """Why a property is not ordinary configuration.
 

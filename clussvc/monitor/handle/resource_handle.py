@@ -47,6 +47,7 @@ from clussvc.monitor.handle.launcher import Launcher, checked_run_as
 from clussvc.monitor.handle.limits import ProcessLimits
 from clussvc.monitor.handle.permit import RunPermit
 from clussvc.monitor.handle.processes import ResourceProcesses
+from clussvc.monitor.handle.renames import Renames
 from clussvc.monitor.handle.reporter import Reporter
 from clussvc.monitor.handle.serving import ServingReporter
 from clussvc.monitor.handle.sink import HandleSink
@@ -151,6 +152,7 @@ class ResourceHandle:
         )
         self.server_health = ServerHealth(self, self._processes.living_pids)
         self.properties: PropertyBag = self._bag(spec)
+        self._renames = Renames()
         self.server_identity: ServerIdentity | None = None
         self.apply_live_settings(spec)
 
@@ -244,6 +246,7 @@ class ResourceHandle:
     def apply_live_settings(self, spec: ResourceSpec) -> None:
         """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
+        self._renames.receive(spec, self.properties)
         self._declare_secrets(spec)
         self.mirror = spec.mirror
         self.excluded_nodes = dict(spec.excluded_nodes)
@@ -276,6 +279,11 @@ class ResourceHandle:
     def apply_properties(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
         """Apply the new values of these properties while the resource is running."""
         self.properties = self.properties.with_values(spec.private, changed)
+
+    def follow_renames(self, spec: ResourceSpec) -> None:
+        """Apply the properties that differ only because an object has a new name. They need no reload."""
+        if renamed := self._renames.renamed_in(spec, self.properties):
+            self.apply_properties(spec, renamed)
 
     def report_restart_pending(self, spec: ResourceSpec) -> None:
         """Report which changed properties wait for the next start, or that none does any more."""

@@ -27,7 +27,6 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import JOIN_TOKENS_MAX, RELEASED_PROFILES, covering_lease_ms
-from clussvc.state.apply.constraints import with_renamed_references
 from clussvc.state.apply.network.networks import find_network, with_network
 from clussvc.state.apply.quorum.change import check_quorum
 from clussvc.state.apply.quorum.timing import maximum_lease_problem, with_timing_settings
@@ -36,12 +35,8 @@ from clussvc.state.apply.resource_types import with_types
 from clussvc.state.apply.sites import with_moves_to_new_site
 from clussvc.state.checks.names import check_name, check_new_name
 from clussvc.state.defaults import ADOPTED_LEVEL, adopt_defaults
-from clussvc.state.instances import (
-    check_instance_names_free,
-    check_no_instance,
-    check_not_reserved,
-    primary_resources_of,
-)
+from clussvc.state.instances import check_instance_names_free, check_no_instance, check_not_reserved
+from clussvc.state.references import with_renamed_references
 from clussvc.state.result import (
     Accepted,
     Result,
@@ -252,19 +247,15 @@ def rename(config: Config, update: Rename) -> Result:
             bad = bad or check_instance_names_free(config, update.kind, update.name, obj.id)
     if bad is not None:
         return bad
-    changed = replace(obj, name=update.name)
-    if isinstance(changed, Node):
-        renamed = with_node(config, changed)
-    elif isinstance(changed, Group):
-        renamed = with_renamed_references(with_groups(config, [changed]), obj.name, update.name)
-    elif isinstance(changed, Network):
-        renamed = with_network(config, changed)
+    followed = with_renamed_references(config, update.kind, obj, update.name)
+    if isinstance(obj, Node):
+        renamed = with_node(followed, replace(obj, name=update.name))
+    elif isinstance(obj, Group):
+        renamed = with_groups(followed, [replace(followed.groups[obj.id], name=update.name)])
+    elif isinstance(obj, Network):
+        renamed = with_network(followed, replace(obj, name=update.name))
     else:
-        primaries = [
-            replace(each, private={**each.private, of: update.name})
-            for each, of in primary_resources_of(config, changed)
-        ]
-        renamed = with_resources(config, [*primaries, changed])
+        renamed = with_resources(followed, [replace(followed.resources[obj.id], name=update.name)])
     return _renamed(renamed, update.kind, obj.name, update.name)
 
 

@@ -81,19 +81,6 @@ def without_resume_partners(config: Config, group: Group) -> Group:
     return replace(group, **kept)
 
 
-def with_renamed_references(config: Config, old: str, new: str) -> Config:
-    """Return the configuration in which all groups refer to a renamed group by its new name."""
-    changed = []
-    for group in config.groups.values():
-        if old in group.provider_names or old == group.failover_follows:
-            fields: dict[str, Any] = {
-                kind.field: tuple(new if each == old else each for each in getattr(group, kind.field)) for kind in KINDS
-            }
-            follows = new if old == group.failover_follows else group.failover_follows
-            changed.append(replace(group, failover_follows=follows, **fields))
-    return with_groups(config, changed)
-
-
 def enforce_constraints(before: Config, result: Accepted, update: Update, at_ms: int) -> Accepted:
     """Complete an accepted update: make newly wanted groups wait, and stop those that have lost a requirement."""
     config = result.config

@@ -67,9 +67,14 @@ NODE_PROPERTIES: Final = (
         kind="M",
         doc="Nodes for which no commit waits. They are promoted only with asynchronous replication.",
         reloadable=True,
+        refers_to="node",
     ),
     PropertyInfo(
-        name="NeverPromoted", kind="M", doc="Nodes that are not promoted. No commit waits for them.", reloadable=True
+        name="NeverPromoted",
+        kind="M",
+        doc="Nodes that are not promoted. No commit waits for them.",
+        reloadable=True,
+        refers_to="node",
     ),
 )
 """Properties of the replica resource: ``NeverSynchronous`` and ``NeverPromoted``, two lists of nodes."""

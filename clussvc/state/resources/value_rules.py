@@ -96,7 +96,9 @@ def check_ipv6_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
 def _check_interface(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     interface = str(values.get("Network", ""))
     if interface and not re.fullmatch(r"[^\s/]{1,15}", interface):
-        return (f"Network is {interface!r}, which cannot be the name of a network interface",)
+        return (
+            f"Network is {interface!r}, which is neither a cluster network nor a valid name of a network interface",
+        )
     return ()
 
 

@@ -112,7 +112,7 @@ def _declaration_fields() -> str:
     return "".join(
         [
             section("ResourceTypeInfo", members(TypeDeclaration, _TYPE_FIELDS)),
-            section("PropertyInfo", members(PropertyInfo), members(traits, "State Syntax")),
+            section("PropertyInfo", members(PropertyInfo), members(traits, "State Syntax ObjectKind")),
             section("Capability", members(Capability)),
             section("Provider kinds", members(traits, "ADDRESS_KIND DISK_KIND")),
         ]

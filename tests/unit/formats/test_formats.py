@@ -35,10 +35,17 @@ PLACES = {
 }
 
 
+def _later_trait(path):
+    """The new field of a property's declaration that the path ends in. test_traits.py checks that none is written."""
+    return next((name for name in format_versions.NEW_TRAITS if path.endswith(f".private.<item>.{name}")), None)
+
+
 def is_declared_newer(line, level):
     """Whether format_versions.py keeps this out of what is written at that level."""
     path = line.partition(": ")[0]
     tag, field, *_ = *path.split("."), ""
+    if trait := _later_trait(path):
+        return format_versions.NEW_TRAITS[trait] > FORMAT_OF_LEVEL[level]
     if tag == "Config":
         later = (
             f"{at}.{name}." for at, cls in PLACES.items() for name in format_versions.LATER_FIELDS.get(tag_of(cls), ())
@@ -85,6 +92,8 @@ def how_to_add():
 def _is_inside(line, released_fields):
     """Whether the line extends a value that the release stores, other than by a new field of a class that may grow."""
     path = line.partition(": ")[0]
+    if _later_trait(path):
+        return path in released_fields
     place = max((each for each in PLACES if path.startswith(f"{each}.")), key=len)
     field = f"{place}.{path.removeprefix(f'{place}.').partition('.')[0]}"
     return any(f"{each}.".startswith(f"{field}.") for each in released_fields)

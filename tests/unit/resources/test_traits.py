@@ -14,6 +14,7 @@ from clussvc.model.resources.resource_type import (
     for_level,
 )
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.state.format_versions import NEW_TRAITS, allowed_at_level
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import RegisterType, SetLevel
 from clussvc.system import codec
@@ -56,6 +57,10 @@ def test_changed_traits_need_a_new_version():
         ({"kind": "S", "state": True}, "has the state True"),
         ({"kind": "S", "syntax": "settings"}, "must be of kind M"),
         ({"kind": "M", "item_start": "("}, "not a regular expression"),
+        ({"kind": "S", "refers_to": "disk"}, "use one of: network, node, group, resource"),
+        ({"kind": "D", "refers_to": "node"}, "must be of kind S or M"),
+        ({"kind": "S", "refers_to": "node", "secret": True}, "not secret"),
+        ({"kind": "M", "name_key": "peer"}, "needs refers_to"),
     ],
 )
 def test_a_wrong_trait_is_refused(traits, problem):
@@ -69,3 +74,15 @@ def test_the_default_of_a_new_property_is_registered_with_its_level():
 
     world.do(SetLevel(level=5)).do(RegisterType(declaration=for_level(declared, 5)))
     assert world.config.types[STORE.name.casefold()].declaration == declared
+
+
+@pytest.mark.parametrize("trait", NEW_TRAITS)
+def test_a_later_trait_is_neither_stored_nor_proposed_at_the_previous_level(trait):
+    farm, world = BUILT_IN["Network Load Balancing"], cluster_at(4)
+    assert any(getattr(known, trait) for known in farm.private)
+
+    assert not any(getattr(known, trait) for known in find_type(world.config, farm.name).private)
+    assert not allowed_at_level(world.config, RegisterType(declaration=farm))
+    assert allowed_at_level(world.config, RegisterType(declaration=for_level(farm, 4)))
+    assert trait not in str(codec.without_unused_traits(for_level(farm, 4)))
+    assert farm == find_type(world.do(SetLevel(level=5, types=(farm,))).config, farm.name)

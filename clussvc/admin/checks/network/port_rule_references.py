@@ -1,4 +1,4 @@
-"""Renaming and deleting a resource to which NLB port rules refer by name."""
+"""Deleting a resource to which NLB port rules refer by name."""
 
 from __future__ import annotations
 
@@ -11,24 +11,7 @@ from clussvc.model.messages import Message
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.nlb.balancers import rules_after_rename, rules_following
-from clussvc.state.updates import Batch, Rename, SetResourceProperties, Update
-
-
-def rename_update(config: Config, resource: Resource, name: str) -> Update:
-    """Return the update that renames a resource and rewrites the port rules that name it, in one log entry."""
-    update = Rename(kind="resource", id=resource.id, name=name)
-    rewrites = [
-        SetResourceProperties(
-            resource=balancer.id,
-            private={"PortRules": rules},
-            expected_private={"PortRules": balancer.private["PortRules"]},
-        )
-        for balancer, rules in rules_after_rename(config, resource, name)
-    ]
-    if not rewrites:
-        return update
-    return Batch(updates=(update, *rewrites), whole=True)
+from clussvc.nlb.balancers import rules_following
 
 
 def refuse_if_followed(config: Config, resource: Resource, also_deleted: Container[ResourceId] = ()) -> None:

@@ -23,6 +23,7 @@ from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.state.instances import replicas_of
 from clussvc.state.paths.foreign import foreign_mounts
 from clussvc.state.paths.implied import implied_mounts, state_folders
+from clussvc.state.references import reference_ids
 from clussvc.state.replication.exclusions import down_nodes, exclusions
 from clussvc.state.replication.strictness import with_strictness
 from clussvc.state.resources.checkpoints import checkpoint_specs
@@ -99,6 +100,7 @@ class SpecBuilder:
             server_identity=server_identity(config, resource, self._node),
             implied_mounts=implied_mounts(config, resource),
             state_folders=state_folders(config, resource),
+            reference_ids=reference_ids(config, info, private) if info else {},
         )
 
     def _serves(self, config: Config, resource: Resource) -> bool:

@@ -85,7 +85,7 @@ class SpecChanges:
             self._note_primaries(now)
 
     def _note_properties(self, before: list[Resource], now: list[Resource]) -> None:
-        """Resend the specification of running resources whose properties, timeout or maintenance flag have changed."""
+        """Resend the specification of running resources whose name, properties, timeout or maintenance flag changed."""
         known = {resource.id: resource for resource in before}
         for resource in now:
             old = known.get(resource.id)
@@ -94,6 +94,7 @@ class SpecChanges:
                 continue
             is_same = (old.maintenance, old.pending_timeout_ms) == (resource.maintenance, resource.pending_timeout_ms)
             is_same = is_same and old.required_mounts == resource.required_mounts
+            is_same = is_same and old.name == resource.name  # A primary finds its replica by name.
             if is_same and _runs_with_same_values(old, resource):
                 continue
             if local.state is ResourceState.OFFLINE_PENDING and is_task(resource):

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from typing import Any, Final, Literal
 
 from clussvc.model.resources.resource_type import PropertyInfo
+from clussvc.model.resources.traits import ObjectKind
 from clussvc.model.user_input import units
 
 SCHEDULE: Final = "RestoreTestSchedule"
@@ -18,8 +19,8 @@ DEFAULT_SCHEDULE: Final = "0 4 * * *"
 Outcome = Literal["passed", "failed", "skipped"]
 
 
-def _text(name: str, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="S", doc=doc, reloadable=True, level=4)
+def _text(name: str, doc: str, refers_to: ObjectKind = "") -> PropertyInfo:
+    return PropertyInfo(name=name, kind="S", doc=doc, reloadable=True, level=4, refers_to=refers_to)
 
 
 RESTORE_TEST_PROPERTIES: Final = (
@@ -28,7 +29,7 @@ RESTORE_TEST_PROPERTIES: Final = (
         "RestoreTestQuery", "A query for the restored data. It must return a first value other than false, 0 or NULL."
     ),
     _text("RestoreTestDatabase", "The database in which that query runs."),
-    _text("RestoreTestNode", "The standby node that is preferred for restore tests."),
+    _text("RestoreTestNode", "The standby node that is preferred for restore tests.", refers_to="node"),
     _text("RestoreTestFolder", "An existing directory for the scratch data. By default, they are beside the data."),
     _text(RECORD, "The results of the restore tests. Set automatically."),
 )

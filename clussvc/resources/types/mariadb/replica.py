@@ -99,7 +99,7 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
         looks_alive_interval_ms=1_000,
         is_alive_interval_ms=5_000,
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
-        version=2,
+        version=3,
         api_version=1,
         capabilities=(Capability.NEEDS_PEERS,),
     )

@@ -36,9 +36,15 @@ class MirrorReplica(ResourceType):
         version=2,
         description="The local disk of a Mirrored Disk on each of two nodes (DRBD). It runs in a parallel group.",
         private=(
-            PropertyInfo(name="Disks", kind="M", required=True, doc="NODE=DEVICE for each of the two nodes."),
             PropertyInfo(
-                name="Addresses", kind="M", required=True, doc="NODE=ADDRESS for each node: the replication link."
+                name="Disks", kind="M", required=True, doc="NODE=DEVICE for each of the two nodes.", refers_to="node"
+            ),
+            PropertyInfo(
+                name="Addresses",
+                kind="M",
+                required=True,
+                doc="NODE=ADDRESS for each node: the replication link.",
+                refers_to="node",
             ),
             PropertyInfo(
                 name="Port",

@@ -99,7 +99,9 @@ SHARED_PROPERTIES: Final = (
         name="Network",
         kind="S",
         default="",
-        doc="The network interface. If empty, the one in the same subnet, or the one with the route to a host prefix.",
+        doc="The name of a cluster network, such as Cluster Network 1, or of a network interface. If empty, the "
+        "interface in the same subnet, or the one with the route to a host prefix.",
+        refers_to="network",
     ),
     PropertyInfo(
         name="DuplicateCheck",

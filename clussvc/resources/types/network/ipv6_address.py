@@ -53,7 +53,7 @@ class IPv6Address(AddressType):
         ),
         resource_class="Network",
         claims=CLAIMS,
-        version=2,
+        version=3,
         capabilities=CAPABILITIES,
     )
 

@@ -122,11 +122,14 @@ class NetworkLoadBalancing(ResourceType):
                 "PortRules",
                 "M",
                 "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [resource=NAME | probe=PROBE], one string each.",
+                refers_to="resource",
+                name_key="resource",
             ),
             _nlb_property(
                 "HostParameters",
                 "M",
                 "NODE priority=N [dip=A/P] [weight:PORT=N] [handling:PORT=N], one string each.",
+                refers_to="node",
                 required=True,
             ),
             _nlb_property(
@@ -181,6 +184,7 @@ class NetworkLoadBalancing(ResourceType):
                 kind="M",
                 default=(),
                 doc="NODE INTERFACE for each host that uses another interface.",
+                refers_to="node",
             ),
             PropertyInfo(
                 name="FilterMode",
@@ -201,6 +205,7 @@ class NetworkLoadBalancing(ResourceType):
                 kind="M",
                 default=(),
                 doc="The states set with nlb: NODE stop, NODE drain RULE, ... Use nlb to change them.",
+                refers_to="node",
                 state="commanded",
             ),
         ),
@@ -211,7 +216,7 @@ class NetworkLoadBalancing(ResourceType):
         claims=(
             ExclusiveClaim(kind="address", properties=("ClusterIPAddress", "VirtualIPAddresses"), everywhere=True),
         ),
-        version=3,
+        version=4,
     )
 
     suspends_first: ClassVar[bool] = True

@@ -208,7 +208,7 @@ class PostgreSQLReplica(RestoreTestable):
             *RESTORE_TEST_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
-        version=6,
+        version=7,
         capabilities=(Capability.NEEDS_PEERS,),
         reloadable=True,
     )

@@ -25,6 +25,7 @@ from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
 from clussvc.model.user_input.programs import ENVIRONMENT
 from clussvc.rollouts.deployment.handler.newest_secrets import Item, items_in, with_newer_secrets, without_items
+from clussvc.rollouts.deployment.handler.referents import Referents, referents_of, with_present_names
 from clussvc.state.audit_trail import value_change
 from clussvc.state.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.state.instances import resource_instances
@@ -52,6 +53,8 @@ class Stored(NamedTuple):
     """The case-folded names of the private properties that the deployed file gave, if it defined the resource."""
     offline: bool = False
     """The deployment was not to start the resource."""
+    referents: Referents | None = None
+    """The objects that its properties named. The previous release cannot read this field."""
 
 
 Content = Mapping[str, Stored]
@@ -69,7 +72,9 @@ def content_of(config: Config, group: Group) -> Content:
         if PARAMETERS in entry:  # An export has mappings in place of some lists, in which secrets would not be found.
             values = {name: item.private[name] for name in entry[PARAMETERS]}
             entry[PARAMETERS] = values if key == _GROUP else with_digests(values)
-        content[key] = Stored(item.name, entry, sorted(wholly_secret(config, item)))
+        content[key] = Stored(
+            item.name, entry, sorted(wholly_secret(config, item)), referents=referents_of(config, item)
+        )
     return unpack(pack(content))
 
 
@@ -106,7 +111,8 @@ def has_only_failed(group: Group) -> bool:
 
 def pack(content: Content) -> bytes:
     """Return the stored form."""
-    return zlib.compress(json.dumps(content).encode())
+    fields = {key: stored if stored.referents else stored[:-1] for key, stored in content.items()}
+    return zlib.compress(json.dumps(fields).encode())
 
 
 def unpack(packed: bytes) -> Content:
@@ -254,7 +260,7 @@ def _with_secrets_of(stored: Stored, newer: Stored) -> Stored:
 
 
 def document_entry(config: Config, group: Group, content: Content) -> Plain:
-    """Return the entry of a document that restores a revision. Renamed resources keep their new names."""
+    """Return the entry of a document that restores a revision. Renamed objects keep their new names."""
     present = {key: config.resources.get(ResourceId(key)) for key in content}
     names = {content[key].name: resource.name for key, resource in present.items() if resource is not None}
     resources = {}
@@ -262,12 +268,14 @@ def document_entry(config: Config, group: Group, content: Content) -> Plain:
         if key == _GROUP:
             continue
         name = names.get(stored.name, stored.name)
-        entry = {FILES: [], KEYS: [], **_with_removals(stored.entry, config.resource_named(name))}
+        followed = with_present_names(config, stored.entry, stored.referents)
+        entry = {FILES: [], KEYS: [], **_with_removals(followed, config.resource_named(name))}
         entry[DEPENDENCIES] = [names.get(provider, provider) for provider in entry[DEPENDENCIES]]
         alternatives = parse_expression(entry.get(ALTERNATIVES, ""))
         entry[ALTERNATIVES] = format_expression([names.get(one, one) for one in choice] for choice in alternatives)
         resources[name] = entry
-    return {**_with_removals(content[_GROUP].entry, group), RESOURCES: resources}
+    own = with_present_names(config, content[_GROUP].entry, content[_GROUP].referents)
+    return {**_with_removals(own, group), RESOURCES: resources}
 
 
 def _with_removals(entry: Plain, present: Group | Resource | None) -> Plain:

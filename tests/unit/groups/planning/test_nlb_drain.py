@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
+from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import Config
@@ -22,6 +22,7 @@ from clussvc.nlb.balancers import unready_reason
 from clussvc.nlb.config.properties import TYPE_NAME
 from clussvc.state.apply.entry import config_after
 from clussvc.state.instances import with_instances
+from clussvc.state.updates import Rename
 from tests.unit.groups.owner.test_sequencer import SQL, Bench
 from tests.unit.groups.planning.test_drain import made
 from tests.unit.groups.samples import N1, N2, N3, cluster, group, resource
@@ -84,9 +85,9 @@ def test_drained_node_releases_its_host_until_resumed_except_the_last_host() -> 
 
 def test_rules_follow_a_renamed_resource() -> None:
     config = farm()
-    refused = config_after(config, rename_update(config, config.resource_named("Web"), "LB"), N1, 0)
+    refused = config_after(config, Rename(kind="resource", id=config.resource_named("Web").id, name="LB"), N1, 0)
     assert config.resources == refused.resources
-    config = made(config, rename_update(config, config.resource_named("Web"), "My Site"))
+    config = made(config, Rename(kind="resource", id=config.resource_named("Web").id, name="My Site"))
 
     first, second, third = config.resource_named("LB#1").private["PortRules"]
     assert "My Site" in first and "My Site#2" in second

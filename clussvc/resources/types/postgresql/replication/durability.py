@@ -50,6 +50,7 @@ class DurabilityWorker(Worker):
             name="Delays",
             kind="M",
             doc="Each NODE=SECONDS: that replica replays commits so much later, and is never synchronous or promoted.",
+            refers_to="node",
         ),
     )
 
