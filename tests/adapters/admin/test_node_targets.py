@@ -68,7 +68,9 @@ def test_a_node_connects_to_another_if_it_has_a_certificate(place, install):
 
 
 @pytest.mark.usefixtures("install")
-@pytest.mark.parametrize("words", ["/cluster:NODE2 node /pause", "NODE2 node /pause", "node pause NODE2 --cluster node2"])
+@pytest.mark.parametrize(
+    "words", ["/cluster:NODE2 node /pause", "NODE2 node /pause", "node pause NODE2 --cluster node2"]
+)
 def test_without_a_certificate_the_local_node_answers_for_the_named_one(place, tmp_path, words):
     (tmp_path / "s").symlink_to(place.socket)
 
