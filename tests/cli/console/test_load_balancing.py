@@ -67,11 +67,18 @@ def test_hosts_are_drained_stopped_and_started(page, console):
     expect_text(page, "Healthy", "main h2")
 
 
-@pytest.mark.parametrize(("role", "quorum"), [(Role.READ_ONLY, True), (Role.ADMINISTRATOR, False)])
-def test_no_command_is_offered_without_the_role_or_without_quorum(context, console, role, quorum):
+def test_no_command_is_offered_without_the_role(context, console):
     create_farm(console)
-    console.access.quorum = quorum
-    with browser.console_page(context, console.link(role)) as page:
+    with browser.console_page(context, console.link(Role.READ_ONLY)) as page:
         press(page, "Load balancing", "link")
-        expect_text(page, "serves on 2 of 2 hosts" if quorum else "NODE1 has no quorum, so it can change nothing")
+        expect_text(page, "serves on 2 of 2 hosts")
         assert page.locator("main button").count() == 0
+
+
+def test_without_quorum_commands_are_offered_only_for_the_own_host(page, console):
+    create_farm(console)
+    console.access.quorum = False
+    press(page, "Load balancing", "link")
+    expect_text(page, "NODE1 has no quorum")
+    assert page.locator("tr[data-key=NODE1] button").count() == 2
+    assert page.locator("tr[data-key=NODE2] button").count() == 0
