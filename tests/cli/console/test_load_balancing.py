@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from clussvc.admin.roles import Role
 from cluster_cli import nlb_main
 from tests.lab import browser
