@@ -128,6 +128,7 @@ nav:
   - Operations:
       - Finding problems:
           - operations/troubleshooting.md
+          - operations/optional-duties.md
           - operations/logs.md
           - operations/monitoring.md
           - operations/web-console.md

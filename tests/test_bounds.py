@@ -87,6 +87,8 @@ REPLICATED = (
     ("Node.interruptions", "INTERRUPTIONS_MAX", "the oldest goes"),
     ("Node.lacking Node.type_faults", "RESOURCE_TYPES_MAX", "each report replaces them"),
     ("Node.unready Node.second_copies", "RESOURCES_MAX", "later reports"),
+    ("Node.unmet_duties", "UNMET_MAX", "each report replaces them"),
+    ("UnmetDuty.programs", "the programs of a duty", "each report replaces them"),
     ("Node.drained Node.withheld", "GROUPS_MAX for each drain", "the node resumes and the groups return"),
     ("Node.self_fence_methods Node.self_fence_lost", "the known methods", "later reports"),
     ("Interface.silent Resource.in_step Resource.standings WalHistory.awaited", "NODES_MAX", "later reports"),

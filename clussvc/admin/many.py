@@ -31,6 +31,7 @@ from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
+from clussvc.model.resources.duties import DUTIES_TOPIC
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.security.secrets import masked_text
 from clussvc.quorum.membership.self_fencing import SELF_FENCING_TOPIC
@@ -94,6 +95,7 @@ class DryRun:
         """Notes for the administrator about these changes."""
         self.risks: list[Risk] = []
         """The risks that the handlers of these changes and the resource types have named."""
+        self._duty_answers: dict[str, dict[str, Any]] = {}
 
     def config(self) -> Config:
         """Return the configuration after the updates so far."""
@@ -116,6 +118,15 @@ class DryRun:
             # Some commands are batches themselves, and batches cannot be nested.
             self.updates += update.updates if isinstance(update, Batch) else [update]
         return applied.refusal
+
+    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
+        """Query the nodes, but only once about the same duties: a batch may create a thousand tasks."""
+        if question["topic"] != DUTIES_TOPIC:
+            return dict(self._access.inquire(question, nodes))
+        key = repr((question, nodes))
+        if key not in self._duty_answers:
+            self._duty_answers[key] = dict(self._access.inquire(question, nodes))
+        return self._duty_answers[key]
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._access, name)
@@ -154,6 +165,8 @@ class WhatIfRun(DryRun):
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
         """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
+        if question["topic"] == DUTIES_TOPIC:
+            return super().inquire(question, nodes)
         if question["topic"] in ("nlb", OVERLAPS_TOPIC, FORMER_TOPIC, SELF_FENCING_TOPIC):  # The last arms nothing.
             return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):

@@ -25,7 +25,12 @@ from clussvc.state.updates import Batch, CreateCluster, RegisterType, SetLevel, 
 
 BASE_FORMAT: Final = FORMAT_OF_LEVEL[LEVEL_MIN]
 
-NEW_UPDATES: Final[Mapping[str, int]] = {"ReportServing": 17, "ExpectValue": 17, "SetAlertState": 17}
+NEW_UPDATES: Final[Mapping[str, int]] = {
+    "ReportServing": 17,
+    "ExpectValue": 17,
+    "SetAlertState": 17,
+    "ReportUnmetDuties": 17,
+}
 """The format version that introduced each later update, by tag."""
 
 NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
@@ -93,7 +98,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
         *("fence_pending", "unfence_failure", "second_copies", "fence_ms"),
-        *("withheld", "paused_by_patch", "type_faults", "replacing", "vacant"),
+        *("withheld", "paused_by_patch", "type_faults", "replacing", "vacant", "unmet_duties"),
     ),
     "Group": (
         *later_fields("group"),

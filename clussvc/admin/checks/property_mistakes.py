@@ -45,6 +45,13 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
     return site_refusal(config, ((before, after) for before, after, _ in changes), notes)
 
 
+def changed_clusters(config: Config, update: updates.Update) -> Iterator[Config]:
+    """Yield the configuration after each change of the cluster's own properties."""
+    for part in flattened(update):
+        if isinstance(part, updates.SetClusterProperties):
+            yield from (after for _, after, _ in _changes(config, part) if isinstance(after, Config))
+
+
 def mistake_notes(before: Config, after: Config) -> Iterator[str]:
     """Yield the warnings about the private properties of resources that differ between two configurations."""
     for resource in after.resources.values():

@@ -17,7 +17,8 @@ from typing import Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.change_effects import effect_notes, needs_restart
-from clussvc.admin.checks.property_mistakes import mistake_refusal
+from clussvc.admin.checks.duties import cluster_duty_refusal, resource_duty_refusal
+from clussvc.admin.checks.property_mistakes import changed_clusters, mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
@@ -73,12 +74,14 @@ def type_refusal(
     refusal = mistake_refusal(config, update, notes)
     if isinstance(access, DryRun) and access.rolling_back:
         refusal = None  # The deployment names the mistakes in its notes.
+    for desired in changed_clusters(config, update):
+        refusal = refusal or cluster_duty_refusal(access, config, desired, notes)
     for resource, names in changed_resources(config, update):
         outcome = _Outcome(notes)
         objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, outcome)
         verdicts = _verdicts(access, config, resource, names, remarks, outcome)
         refusals = (_as_report(config, resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
-        refusal = refusal or next(refusals, objection)
+        refusal = refusal or next(refusals, objection) or resource_duty_refusal(access, config, resource, notes)
         # An operation must be able to record its phase, which no checker judges.
         if outcome.timeout and not all(name.startswith(STATE_PREFIX) for name in names):
             refusal = refusal or timeout_refusal(config, resource, outcome.timeout)

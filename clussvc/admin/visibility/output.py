@@ -38,7 +38,7 @@ _TOPICS_WITHOUT_OUTPUT: Final = frozenset(
     {
         *("agents", "disk-overlaps", "firewall", "former-checkpoints", "host", "http-api", "listen", "machine"),
         *("metrics", "nlb", "patch", "paths", "quorum-access", "quorum-disk", "release", "samples", "self-fence"),
-        *("sessions", "ways", "witness-marker", "witness-time"),
+        *("sessions", "ways", "witness-marker", "witness-time", "duties"),
     }
 )
 """The node queries whose replies quote no resource. Every text in the reply to any other is cut."""

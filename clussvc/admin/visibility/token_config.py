@@ -71,7 +71,8 @@ def _is_visible_hold(scope: Scope, key: str) -> bool:
 
 def _node(scope: Scope, node: Node) -> Node:
     resources = scope.config.resources
-    reported = (key for key in (*node.unready, *node.second_copies) if key in resources)
+    with_duties = (lack.resource for lack in node.unmet_duties if lack.resource is not None)
+    reported = (key for key in (*node.unready, *node.second_copies, *with_duties) if key in resources)
     visible = {key for key in reported if resources[key].group in scope.visible}
 
     def shown(key: str, text: str) -> str:
@@ -82,6 +83,7 @@ def _node(scope: Scope, node: Node) -> Node:
         node,
         unready={key: shown(key, text) for key, text in node.unready.items() if key in visible},
         second_copies={key: shown(key, text) for key, text in node.second_copies.items() if key in visible},
+        unmet_duties=tuple(lack for lack in node.unmet_duties if lack.resource in visible),
         drained=tuple(key for key in node.drained if key in scope.visible),
         withheld=tuple(key for key in node.withheld if key in scope.visible),
         down_because=scope.concealed(node.down_because),

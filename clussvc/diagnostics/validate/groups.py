@@ -29,7 +29,7 @@ def readiness_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         if paths := answer.get("unexamined"):
             summary = f"{name} did not examine {', '.join(paths)}, which it gets only with the group"
             yield node.passed("paths-unexamined", summary)
-        if not unsafe and not answer["problems"]:
+        if not unsafe and not answer["problems"] and not answer.get("unmet"):
             yield node.passed("node-ready", f"{name} passed {'the other' if paths else 'all'} checks")
         for resource, fingerprint in answer["fingerprints"].items():
             fingerprints.setdefault(resource, {}).setdefault(fingerprint, []).append(name)

@@ -15,6 +15,33 @@ from clussvc.model.states import NodeState
 from clussvc.model.tags import tagged
 
 
+@tagged("UnmetDuty")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnmetDuty:
+    """What a node lacks for an optional duty: a time zone, or programs of one package."""
+
+    resource: ResourceId | None = None
+    """None for a duty of the cluster."""
+    duty: str
+    consequence: str
+    programs: tuple[str, ...] = ()
+    time_zone: str = ""
+    package: str
+    """Its name on the node's distribution."""
+
+    @property
+    def what(self) -> str:
+        """What is missing, to follow "no" in a sentence."""
+        return f"time zone {self.time_zone!r}" if self.time_zone else f"program {' or '.join(self.programs)}"
+
+    @property
+    def remedy(self) -> str:
+        """The remedy, as a clause."""
+        if self.time_zone:
+            return f"install or update the package {self.package}, or name another zone, such as Europe/Berlin"
+        return f"install the package {self.package}"
+
+
 @tagged("Node")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Node:
@@ -119,6 +146,8 @@ class Node:
     """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
+    unmet_duties: tuple[UnmetDuty, ...] = ()
+    """What it lacks for optional duties, as last reported."""
 
     @property
     def state(self) -> NodeState:

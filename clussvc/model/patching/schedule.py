@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from typing import Final, NamedTuple
 
+from clussvc.model.user_input.time_zones import find_zone, unknown_zone
+
 DEFAULT_LENGTH: Final = timedelta(hours=4)
 SEARCH_DAYS: Final = 70
 """Every recurring schedule has a window within this many days."""
@@ -84,12 +86,10 @@ def parse_zone(name: str) -> tzinfo:
     """Return the time zone with that name. Raises ValueError."""
     if name.upper() in ("", "UTC"):
         return UTC
-    from zoneinfo import ZoneInfo
-
-    try:
-        return ZoneInfo(name)
-    except KeyError, ValueError, OSError:
-        raise ValueError(f"there is no time zone {name[:60]!r}; name one such as Europe/Berlin") from None
+    zone = find_zone(name)
+    if zone is None:
+        raise ValueError(unknown_zone(name))
+    return zone
 
 
 def parse_schedule(text: str, zone: str = "") -> Schedule:

@@ -8,7 +8,8 @@ from datetime import UTC, datetime
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.plugin.sdk.cron import CronSchedule
+from clussvc.model.resources.duties import Duty, zone_duties
+from clussvc.plugin.sdk.cron import CronSchedule, zone_or_utc
 
 NEVER: Final = "never"
 DEFAULTS: Final = {"BackupFullSchedule": "0 1 * * sun", "BackupIncrementalSchedule": "0 1 * * *"}
@@ -39,7 +40,7 @@ def due_times(values: Mapping[str, PropertyValue], last: LastBackups) -> dict[st
 
 
 def schedule_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
-    """Yield the problems of the schedules and of their time zone."""
+    """Yield the problems of the schedules. They do not depend on the node."""
     for name in SCHEDULES.values():
         try:
             _schedule(values, name)
@@ -47,6 +48,12 @@ def schedule_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
             yield f"{name} is {values.get(name) or DEFAULTS[name]!r}: {error}"
 
 
+def schedule_duties(values: Mapping[str, PropertyValue]) -> list[Duty]:
+    """Return the duty of keeping the schedules of backups and restore tests in their time zone."""
+    consequence = "that node may schedule backups and restore tests in UTC"
+    return zone_duties("backup schedules", consequence, "BackupTimeZone", values.get("BackupTimeZone"))
+
+
 def _schedule(values: Mapping[str, PropertyValue], name: str) -> CronSchedule | None:
     text = str(values.get(name) or DEFAULTS[name])
-    return None if text.strip().lower() == NEVER else CronSchedule(text, str(values.get("BackupTimeZone") or "UTC"))
+    return None if text.strip().lower() == NEVER else CronSchedule(text, zone_or_utc(values.get("BackupTimeZone")))

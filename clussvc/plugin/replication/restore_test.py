@@ -12,7 +12,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.data.restore_tests import SCHEDULE, schedule_of
 from clussvc.model.user_input import units
 from clussvc.plugin.replication.replica_type import RebuildableType
-from clussvc.plugin.sdk.cron import CronSchedule
+from clussvc.plugin.sdk.cron import CronSchedule, zone_or_utc
 from clussvc.state.resources.value_rules import check_absolute
 from clussvc.system.guarded import GuardedPath
 
@@ -88,9 +88,9 @@ class RestoreTestable(RebuildableType):
 
 
 def cron_schedule(values: Mapping[str, PropertyValue]) -> CronSchedule | None:
-    """Return the schedule, in the time zone of the backups. Raises ValueError."""
+    """Return the schedule, in the time zone of the backups, or in UTC if this node lacks it. Raises ValueError."""
     text = schedule_of(values)
-    return CronSchedule(text, str(values.get("BackupTimeZone") or "UTC")) if text else None
+    return CronSchedule(text, zone_or_utc(values.get("BackupTimeZone"))) if text else None
 
 
 def restore_test_problems(values: Mapping[str, PropertyValue]) -> list[str]:

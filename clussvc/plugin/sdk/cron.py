@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from clussvc.model.user_input import units
-from clussvc.model.user_input.time_zones import find_zone
+from clussvc.model.user_input.time_zones import find_zone, unknown_zone
 
 WEEKDAYS: Final = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 MONTHS: Final = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -30,17 +30,24 @@ ORIGIN: Final = datetime(2000, 1, 1, tzinfo=UTC)
 CLOCK_CHANGE_MAX: Final = timedelta(hours=3)
 
 
-class CronSchedule:
-    """A parsed schedule. Raises ValueError with a message for the user."""
+class UnknownZoneError(ValueError):
+    """This node lacks the time zone of a schedule, which may be valid on the others."""
 
-    def __init__(self, text: str, zone: str) -> None:
+
+def zone_or_utc(name: object) -> str:
+    """Return the name if this node knows the zone, for work that is better done at other hours than never."""
+    zone = str(name or "").strip()
+    return zone if find_zone(zone) else "UTC"
+
+
+class CronSchedule:
+    """A parsed schedule. Raises ValueError with a message for the user. In UTC, that is the same on every node."""
+
+    def __init__(self, text: str, zone: str = "UTC") -> None:
         # Imported here, because the service loads every type to read its declaration.
         from apscheduler.triggers.cron import CronTrigger
         from apscheduler.triggers.interval import IntervalTrigger
 
-        timezone = find_zone(zone)
-        if timezone is None:
-            raise ValueError(f"there is no time zone {zone!r}; name one such as Europe/Berlin")
         text = text.strip().lower()
         fields = NICKNAMES.get(text, text).split()
         self._triggers: list[Any] = []
@@ -63,7 +70,10 @@ class CronSchedule:
                 self._triggers.append(CronTrigger(timezone=UTC, **when))
         else:
             raise ValueError("write five fields as in a crontab ('30 2 * * *'), '@daily', or 'every 15m'")
-        self._zone = UTC if every else timezone
+        timezone = UTC if every else find_zone(zone)
+        if timezone is None:
+            raise UnknownZoneError(unknown_zone(zone))
+        self._zone = timezone
         self._daily = not every and "*" not in fields[1]
         self.after(ORIGIN)
 

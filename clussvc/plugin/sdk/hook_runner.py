@@ -9,6 +9,7 @@ from typing import assert_never
 from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
 from clussvc.plugin.sdk.catalogue import defines
+from clussvc.plugin.sdk.duties import WithDuties
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.types.base import ResourceType
 from clussvc.state.hooks.calls import Answer, HookCall
@@ -49,6 +50,8 @@ def _answer(
             return Answer(verdicts=tuple(Verdict.warning(*pair) for pair in of_type.node_warnings(view.values) or ()))
         case "external_log":
             return Answer(log=of_type.external_log(view.values))
+        case "optional_duties":
+            return Answer(duties=tuple(of_type.optional_duties(view.values)) if issubclass(of_type, WithDuties) else ())
         case _:
             assert_never(call.hook)
 

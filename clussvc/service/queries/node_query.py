@@ -21,6 +21,7 @@
   ways       test results for the network paths (``ways``) to the nodes that are ``listening``
   ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints; a resource
              that runs on the node is checked only if it is listed in ``restarting``
+  duties     what the node lacks for optional duties; see :mod:`clussvc.service.resource_types.duties`
   check ...  see :mod:`clussvc.service.queries.config_checks`
   check-now  see :mod:`clussvc.plugin.sdk.sockets.check_socket`
   command    see :mod:`clussvc.rollouts.deployment.node.launcher`
@@ -45,7 +46,7 @@ import json
 import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
@@ -68,6 +69,7 @@ from clussvc.model.facts.texts import facts_of, with_texts
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.records import GAP
+from clussvc.model.resources.duties import DUTIES_TOPIC
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
@@ -92,6 +94,7 @@ from clussvc.service.queries.jobs import answer_disk_check, answer_job
 from clussvc.service.queries.probes import answer_probes
 from clussvc.service.queries.service_log import answer_log
 from clussvc.service.queries.suspension import answer_suspension
+from clussvc.service.resource_types.duties import answer_duties, find_unmet
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.survey import inventory
@@ -205,6 +208,7 @@ class NodeQueries:
             "firewall": self._firewall,
             "agents": answer_agents,
             "ready": self._ready,
+            DUTIES_TOPIC: answer_duties,
             PREFLIGHT.name: lambda question: PREFLIGHT.reply(question, self._preflight),
             CHECK_NOW.name: lambda question: CHECK_NOW.reply(question, self._check_now),
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
@@ -351,7 +355,9 @@ class NodeQueries:
             config.resources[key].instance_of or key for key in config.nodes[me].unready if key in config.resources
         }
         failing = {each.id for each, (problems, *_) in zip(asked, found, strict=True) if problems}
-        if "restarting" not in question and failing != reported & {each.id for each in asked}:
+        unmet = find_unmet(config, me, question["groups"])
+        has_changed = failing != reported & {each.id for each in asked} or unmet != config.nodes[me].unmet_duties
+        if "restarting" not in question and has_changed:
             self._readiness_changed()
         sound = (each for each, (problems, *_) in zip(asked, found, strict=True) if not problems)
         rejected, unsafe, unchecked = config_checks.check_stored(self._inspector, config, sound, me)
@@ -360,6 +366,7 @@ class NodeQueries:
             "problems": dict([(name, problems[:3]) for name, problems in wrong.items()][:200]),
             "unsafe": dict(list(unsafe.items())[:200]),
             "unchecked": unchecked[:200],
+            "unmet": [asdict(lack) for lack in unmet],
             "fingerprints": {name: mark[:16] for name, (_, mark, _) in named if mark},
             "unexamined": sorted({path for _, (_, _, paths) in named for path in paths})[:20],
         }

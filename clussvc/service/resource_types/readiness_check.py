@@ -2,6 +2,7 @@
 
 Nothing is moved or started. The ``ready`` entry point of each type is called in a separate process that exits between
 rounds. Administrators thus learn that a program is missing on a standby node before a failover needs it.
+Each round also reports what the node lacks for optional duties, such as backups.
 """
 
 from __future__ import annotations
@@ -26,15 +27,20 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
+from clussvc.model.resources.duties import Duty, cluster_duties
 from clussvc.model.states import ResourceState
+from clussvc.service.resource_types.duties import find_unmet
+from clussvc.state.format_versions import allowed_at_level
 from clussvc.state.resources.alternatives import idle_if_owned
-from clussvc.state.updates import ReportUnready, Update
+from clussvc.state.updates import ReportUnmetDuties, ReportUnready, Update
 from clussvc.system.storage.mounts import mount_problems
 
 ROUND_S: Final = 300.0
 """Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""
 UNREADY_ROUND_S: Final = 30.0
 """The interval while something is missing, so that status soon shows that it was fixed."""
+DUTIES_ROUND_S: Final = 60.0
+"""The interval for optional duties, whose check starts no process."""
 PAUSE_S: Final = 5.0
 """Delay between a configuration change and its check. Changes come in bursts, which are then checked together."""
 PAUSES_MAX: Final = 12
@@ -87,6 +93,7 @@ class ReadinessChecker:
         self._execute = execute
         self._pause_s = pause_s
         self._resources: Mapping[ResourceId, Resource] | None = None
+        self._cluster_duties: list[Duty] = []
         self._checked: object = None
         self._checked_s = 0.0
         self._round_s = ROUND_S
@@ -112,8 +119,9 @@ class ReadinessChecker:
         own = config.nodes.get(self._node)
         if own is not None and own.unready and _link_faults(own) != self._link_faults:
             self.check_now()
-        if config.types and config.resources is not self._resources:
-            self._resources = config.resources
+        duties = cluster_duties(config)
+        if config.types and (config.resources is not self._resources or duties != self._cluster_duties):
+            self._resources, self._cluster_duties = config.resources, duties
             self._changed.set()
 
     def check_now(self) -> None:
@@ -124,7 +132,7 @@ class ReadinessChecker:
 
     def _run(self) -> None:
         while True:
-            self._changed.wait(self._round_s)
+            self._changed.wait(min(self._round_s, DUTIES_ROUND_S))
             try:
                 if not self._pause():
                     return
@@ -157,6 +165,7 @@ class ReadinessChecker:
         self._link_faults = () if own is None else _link_faults(own)
         if own is None or not own.up or not config.types:
             return
+        self._report_duties(config, own)
         unresolved = self._unresolved(config)
         # A resource that is starting or stopping here cannot be checked, because it may hold its own port.
         idle = (ResourceState.OFFLINE, ResourceState.FAILED)
@@ -192,6 +201,13 @@ class ReadinessChecker:
             self._round_s = UNREADY_ROUND_S if 0 < len(reported) < REPORTED_MAX else ROUND_S
         else:
             # Retry later; an election may be in progress.
+            self._changed.set()
+
+    def _report_duties(self, config: Config, own: Node) -> None:
+        update = ReportUnmetDuties(node=self._node, unmet=find_unmet(config, self._node))
+        if update.unmet == own.unmet_duties or not allowed_at_level(config, update):
+            return
+        if self._execute(update) is not None:
             self._changed.set()
 
     def _has_moved(self, before: Config, resources: Sequence[Resource]) -> bool:

@@ -22,6 +22,7 @@ from clussvc.model.reports import (
     type_not_found,
     type_refused,
 )
+from clussvc.model.resources.duties import UNMET_MAX
 from clussvc.model.resources.resource_type import (
     RegisteredType,
     TypeDeclaration,
@@ -38,6 +39,7 @@ from clussvc.state.updates import (
     RegisterType,
     ReportMissingTypes,
     ReportSecondCopies,
+    ReportUnmetDuties,
     ReportUnready,
     SetTypeProperties,
 )
@@ -216,6 +218,15 @@ def report_unready(config: Config, update: ReportUnready) -> Result:
         if new or not unready
         else (),
     )
+
+
+def report_unmet_duties(config: Config, update: ReportUnmetDuties) -> Result:
+    """Store what a node lacks for optional duties. Only status reads it, so it changes no placement."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    unmet = tuple(lack for lack in update.unmet if lack.resource is None or lack.resource in config.resources)
+    return Accepted(config=with_node(config, replace(node, unmet_duties=unmet[:UNMET_MAX])))
 
 
 def report_second_copies(config: Config, update: ReportSecondCopies) -> Result:

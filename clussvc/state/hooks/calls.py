@@ -11,13 +11,15 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import Operation
 from clussvc.model.resources.config_check import Remark
+from clussvc.model.resources.duties import Duty
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.state.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
 from clussvc.state.resources.known_types import type_of
 
 Hook = Literal[
-    "check_change", "initial_values", "find_problems", "find_violations", "host_needs", "node_warnings", "external_log"
-]
+    "check_change", "initial_values", "find_problems", "find_violations", "host_needs", "node_warnings", "external_log",
+    "optional_duties",
+]  # fmt: skip
 
 _NODE_FIELDS: Final = ("id", "name", "addresses", "port", "interfaces")
 _GROUP_FIELDS: Final = ("id", "name", "group_type", "instance_of", "instance")
@@ -57,6 +59,7 @@ class Answer:
     violations: tuple[Violation, ...] = ()
     needs: HostNeeds = field(default_factory=HostNeeds)
     log: ExternalLog | None = None
+    duties: tuple[Duty, ...] = ()
     error: str = ""
     """Why the hook gave no usable result, as a clause that names it."""
 

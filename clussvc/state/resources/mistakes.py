@@ -26,7 +26,7 @@ from clussvc.model.user_input.known_settings import (
 )
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
 from clussvc.model.user_input.spelling import closest_name
-from clussvc.model.user_input.time_zones import find_zone
+from clussvc.model.user_input.time_zones import find_zone, unknown_zone
 from clussvc.state.hooks.paths import escape_problem
 from clussvc.state.resources.connection_resets import reset_mistakes
 from clussvc.state.resources.known_types import find_type
@@ -137,8 +137,7 @@ def _variables(resource: Resource, name: str) -> set[str]:
 
 def _of_time_zone(config: Config, being_set: Collection[str]) -> Iterator[SettingProblem]:
     if find_zone(config.time_zone) is None:
-        reason = f"there is no time zone {config.time_zone[:60]!r}; name one such as Europe/Berlin"
-        yield SettingProblem(name="TimeZone", reason=reason)
+        yield SettingProblem(name="TimeZone", reason=unknown_zone(config.time_zone))
     elif "utcoffsetminutes" in being_set and "timezone" not in being_set:
         yield SettingProblem(name="UtcOffsetMinutes", reason="it has no effect while TimeZone is set", certain=False)
 

@@ -130,6 +130,7 @@ from clussvc.state.updates.resource_types import (
     RegisterType,
     ReportMissingTypes,
     ReportSecondCopies,
+    ReportUnmetDuties,
     ReportUnready,
     SetTypeProperties,
 )
@@ -262,6 +263,7 @@ Update = (
     | ReportMissingTypes
     | ReportUnready
     | ReportSecondCopies
+    | ReportUnmetDuties
     | CreateResource
     | DeleteResource
     | SetResourceProperties

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.nodes import UnmetDuty
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.tags import tagged
 
@@ -57,6 +58,15 @@ class ReportUnready:
 
     node: NodeId
     resources: Mapping[ResourceId, Text]
+
+
+@tagged("ReportUnmetDuties")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportUnmetDuties:
+    """A node reports what it lacks for optional duties. Replaces its previous report."""
+
+    node: NodeId
+    unmet: tuple[UnmetDuty, ...]
 
 
 @tagged("ReportSecondCopies")

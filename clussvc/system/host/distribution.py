@@ -47,6 +47,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "libnss-winbind": ("samba-winbind-modules", "samba-winbind-modules", "samba-winbind-libs"),
     "libpq5": ("libpq", "libpq", "libpq5"),
     "mariadb-backup": ("mariadb-backup", "mariadb-backup", "mariadb"),
+    "mariadb-client": ("mariadb", "mariadb", "mariadb-client"),
     "mariadb-server": ("mariadb-server", "mariadb-server", "mariadb"),
     "nfs-kernel-server": ("nfs-utils", "nfs-utils", "nfs-kernel-server"),
     "postgresql": ("postgresql-server", "postgresql-server", "postgresql-server"),
@@ -55,6 +56,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "redis-server": ("redis", "redis", "redis"),
     "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
     "samba-vfs-modules": ("samba", "samba", "samba"),
+    "tzdata": ("tzdata", "tzdata", "timezone"),
     "valkey-server": ("valkey", "valkey", "valkey"),
     "winbind": ("samba-winbind samba-winbind-clients", "samba-winbind samba-winbind-clients", "samba-winbind"),
 }
@@ -68,6 +70,7 @@ _RHEL_REPOSITORIES: Final[Mapping[str, str]] = {
     **dict.fromkeys(_AGENTS, "the High Availability repository"),
     "mosquitto": "EPEL",
     "nfs-ganesha-vfs": "the CentOS Storage SIG",
+    "pgbackrest": "EPEL or the PostgreSQL project's repository",
     "rabbitmq-server": "RabbitMQ's repository",
 }
 _UNITS: Final[Mapping[str, tuple[str, str, str]]] = {

@@ -13,11 +13,13 @@ from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.messaging.installation import rabbitmq_directory
 from clussvc.resources.types.messaging.message_queuing import MessageQueuing
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
+from clussvc.resources.types.postgresql.server.programs import package_of
 from clussvc.resources.types.transactions import distributed_transaction_coordinator as coordinator
 from clussvc.resources.types.vm.emulator import qemu
 from clussvc.resources.types.vm.virtual_machine import VirtualMachine
 from clussvc.system.host import distribution
 from clussvc.system.host.distribution import Family, detect
+from clussvc.system.host.time_zone import zone_package
 from cluster_cli.lab import sandbox
 from cluster_cli.lab.lab import Lab, LabError
 from tests.unit.groups.samples import cluster, group, resource
@@ -26,6 +28,7 @@ from tests.unit.state.hooks.samples import call_hook
 SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 RELEASES = {
     "debian": 'ID=debian\nVERSION_ID="12"',
+    "debian13": 'ID=debian\nVERSION_ID="13"',
     "ubuntu": 'ID=ubuntu\nID_LIKE=debian\nVERSION_ID="24.04"',
     "mint": 'ID=linuxmint\nID_LIKE="ubuntu debian"',
     "rhel9": 'ID="rhel"\nID_LIKE="fedora"\nVERSION_ID="9.4"',
@@ -218,3 +221,34 @@ def test_the_lab_and_the_demo_name_the_install_command(tmp_path, monkeypatch, ca
         Lab(directory=tmp_path)
     assert 1 == sandbox.run_sandboxed("unused", [])
     assert "'dnf install iproute util-linux'" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("release", "directory", "packages"),
+    [
+        ("debian", "usr/lib/postgresql/15/bin", "postgresql-15 postgresql-client-15 postgresql-15"),
+        ("ubuntu", "usr/lib/postgresql/16/bin", "postgresql-16 postgresql-client-16 postgresql-16"),
+        ("rhel9", "usr/bin", "postgresql-contrib postgresql-server postgresql-server"),
+        ("rhel9", "usr/pgsql-17/bin", "postgresql17 postgresql17 postgresql17-server"),
+        ("sles", "usr/lib/postgresql16/bin", "postgresql16-server postgresql16 postgresql16"),
+    ],
+)
+def test_each_program_of_postgresql_has_its_package(tmp_path, release, directory, packages):
+    host = make_root(tmp_path, release, f"{directory}/postgres")
+    names = ("pg_waldump", "pg_basebackup", "pg_checksums")
+
+    assert packages.split() == [package_of(name, tmp_path / directory, host) for name in names]
+
+
+@pytest.mark.parametrize(
+    ("release", "package"),
+    [
+        ("debian", "tzdata"),
+        ("debian13", "tzdata-legacy"),
+        ("ubuntu", "tzdata-legacy"),
+        ("rhel9", "tzdata"),
+        ("sles", "timezone"),
+    ],
+)
+def test_a_missing_time_zone_has_its_package(tmp_path, release, package):
+    assert package == zone_package(make_root(tmp_path, release))

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from datetime import UTC, datetime
+from datetime import UTC, datetime, tzinfo
 from typing import Any, Final
-from zoneinfo import ZoneInfo
 
 from clussvc.api.engine.cluster import Failed
 from clussvc.model.resources.backup_options import (
@@ -18,6 +17,7 @@ from clussvc.model.resources.backup_options import (
     pairs_in,
 )
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.model.user_input.time_zones import find_zone, unknown_zone
 from clussvc.model.win32 import Win32
 from clussvc.plugin.replica_admin.operations.database import usage_error
 
@@ -110,10 +110,17 @@ def utc_time(text: str) -> str:
             raise ValueError(text)
         moment = datetime.fromisoformat(found[1] + (found[2] or ""))
         if found[3]:
-            moment = moment.replace(tzinfo=UTC if found[3] == "UTC" else ZoneInfo(found[3]))
+            moment = moment.replace(tzinfo=_zone(found[3]))
         if moment.utcoffset() != moment.replace(fold=1).utcoffset():
             raise usage_error(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
         return moment.astimezone(UTC).isoformat(" ")
-    except ValueError, KeyError, OSError, OverflowError:
+    except ValueError, OverflowError:
         examples = "'2026-03-01 12:00:00+01' or '2026-03-01 12:00 Europe/Berlin'"
         raise usage_error(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None
+
+
+def _zone(name: str) -> tzinfo:
+    zone = find_zone(name)
+    if zone is None:
+        raise usage_error(f"--time: {unknown_zone(name)}. A UTC offset, as in '2026-03-01 12:00:00+01', needs no zone.")
+    return zone

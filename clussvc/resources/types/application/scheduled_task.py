@@ -22,6 +22,7 @@ from clussvc.model.programs.task_runs import (
     parse_last_run,
     stop_wait_ms,
 )
+from clussvc.model.resources.duties import Duty, zone_duties
 from clussvc.model.resources.stops import with_time_advice
 from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
@@ -29,6 +30,7 @@ from clussvc.model.user_input.config_files import FILES, SECRET_FILES
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
 from clussvc.plugin.sdk.change_checks import command_line_verdicts
 from clussvc.plugin.sdk.cron import CronSchedule
+from clussvc.plugin.sdk.duties import WithDuties
 from clussvc.plugin.types.base import Resource, ResourceType, values_of
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
@@ -65,7 +67,7 @@ PROGRAM_PROPERTIES: Final = tuple(
 )
 
 
-class ScheduledTask(ResourceType):
+class ScheduledTask(WithDuties, ResourceType):
     """A program that runs on a schedule."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -159,7 +161,7 @@ class ScheduledTask(ResourceType):
             if values[name] not in CHOICES
         ]
         for name, read in (
-            ("Schedule", lambda text: CronSchedule(text, str(values["TimeZone"]))),
+            ("Schedule", CronSchedule),
             ("CommandLine", shlex.split),
             (LAST_RUN, parse_last_run),
         ):
@@ -168,6 +170,12 @@ class ScheduledTask(ResourceType):
             except ValueError as error:
                 problems.append(f"{name} is {values[name]!r}: {error}")
         return [*problems, *GenericApplication.check(values)]
+
+    @classmethod
+    def optional_duties(cls, values: Mapping[str, PropertyValue]) -> Sequence[Duty]:
+        """Name the time zone. Without it the task waits, because a run by UTC could repeat one of another node."""
+        consequence = "that node may start no run that is due at a time of day"
+        return zone_duties("schedule", consequence, "TimeZone", values.get("TimeZone"))
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:

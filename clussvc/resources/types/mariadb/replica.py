@@ -31,9 +31,8 @@ from clussvc.plugin.types import (
     Trial,
     Verdict,
     command,
-    package_hint,
 )
-from clussvc.resources.types.mariadb.backup import options, restore_test, scheduler
+from clussvc.resources.types.mariadb.backup import duties, options, restore_test, scheduler
 from clussvc.resources.types.mariadb.replication.drain import interrupt_replay
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.replication.reachability import connection_problem
@@ -48,7 +47,7 @@ SOCKET_PATH_BYTES_MAX: Final = 107
 _CONNECTIONS: Final = "SELECT @@global.max_connections AS most, COUNT(*) AS open FROM information_schema.processlist"
 
 
-class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
+class MariaDBReplica(duties.ReplicaDuties, ReplicaType, restore_test.RestoreTests):
     """One replica of a MariaDB database."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -200,7 +199,7 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
             directories=(str(layout.folder),),
             libraries=(reply_gate.LIBRARY,),
         )
-        packages = {name: package_hint(package) for name, package in programs.PACKAGES.items()}
+        packages = {name: programs.package_of(name) for name in programs.SERVER}
         return HostNeeds(ports=ports, server=server, packages={} if layout.program_folder else packages)
 
     # --- Life cycle -----------------------------------------------------------------------------------------------

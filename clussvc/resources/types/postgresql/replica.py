@@ -52,6 +52,7 @@ from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.roles import RoleWorker
 from clussvc.resources.types.postgresql.config.settings import settings_problems
 from clussvc.resources.types.postgresql.config.tls import TlsWorker, tls_state
+from clussvc.resources.types.postgresql.duties import ReplicaDuties
 from clussvc.resources.types.postgresql.monitoring.commits import CommitWorker
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWorker
@@ -90,6 +91,7 @@ from clussvc.resources.types.postgresql.server.origin import (
 )
 from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.process import ServerProcess
+from clussvc.resources.types.postgresql.server.programs import REPLICA, readiness_problems
 from clussvc.resources.types.postgresql.server.timelines import remove_unfollowed_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
@@ -119,7 +121,7 @@ NO_DATA_WARNING_S: Final = 10.0
 """How long a replica without data waits for a primary before it names its empty directory in a warning."""
 
 
-class PostgreSQLReplica(RestoreTestable):
+class PostgreSQLReplica(ReplicaDuties, RestoreTestable):
     """One replica of a PostgreSQL database."""
 
     claimed: ClassVar = {"Folder": "directory", "WalFolder": "directory"}
@@ -278,13 +280,15 @@ class PostgreSQLReplica(RestoreTestable):
         layout = ReplicaLayout.of(values)
         programs = data.find_programs(str(values["ProgramFolder"]), data.version_of(layout.data))
         runs = data.processes_in(layout.data)  # Another instance of the same group.
-        needed = ("postgres", "psql", "pg_basebackup", "pg_rewind")
-        problems = missing(
-            programs=[str(programs / name) for name in needed],
-            users=[str(values["User"])],
-            ports=[] if runs else [layout.port],
-        )
-        return (*problems, *driver_problems(), *(each for worker in WORKERS for each in worker.ready(values)))
+        problems = readiness_problems(programs, REPLICA)
+        problems += missing(users=[str(values["User"])], ports=[] if runs else [layout.port])
+        return (*problems, *driver_problems(), *TlsWorker.ready(values))
+
+    @classmethod
+    def node_warnings(cls, values: Mapping[str, PropertyValue]) -> Sequence[tuple[str, str]]:
+        """Warn of a pgBackRest that is too old."""
+        problems = pgbackrest.version_problems() if pgbackrest.is_configured(values) else []
+        return [(problem, "Until then, this node cannot take backups.") for problem in problems]
 
     def find_running(self) -> str | Activity:
         """Report a server that runs on this node's data directory."""

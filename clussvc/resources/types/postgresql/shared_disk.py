@@ -58,6 +58,7 @@ from clussvc.resources.types.postgresql.server.connection import LOCKED_OUT, SER
 from clussvc.resources.types.postgresql.server.health import report_refusal
 from clussvc.resources.types.postgresql.server.logs.server_log import LOG_FILE, ServerLog, log_file_of
 from clussvc.resources.types.postgresql.server.probe import find_server
+from clussvc.resources.types.postgresql.server.programs import SHARED_DISK, readiness_problems
 from clussvc.resources.types.postgresql.server.recovery import describe_recovery, recovery_state, wait_while_recovering
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.user_access import signal_process
@@ -197,12 +198,8 @@ class PostgreSQL(ResourceType):
         wildcard address.
         """
         programs = data.find_programs(str(values["ProgramFolder"]), str(values["Version"]))
-        return missing(
-            programs=[str(programs / name) for name in ("postgres", "psql")],
-            users=[str(values["User"])],
-            ports=[int(str(values["Port"]))],
-            address=WILDCARD_TEST_ADDRESS,
-        )
+        others = missing(users=[str(values["User"])], ports=[int(str(values["Port"]))], address=WILDCARD_TEST_ADDRESS)
+        return (*readiness_problems(programs, SHARED_DISK), *others)
 
     def find_running(self) -> str | Activity:
         """Report a server that runs on the data directory."""

@@ -14,6 +14,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.programs.task_runs import LAST_RUN, RUN_REQUEST, RUNS, Outcome, TaskRecord, TaskRun
 from clussvc.plugin import masking
+from clussvc.plugin.sdk.cron import UnknownZoneError
 from clussvc.plugin.types.base import Process, Resource
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.file_writer import write_files
@@ -122,16 +123,23 @@ class Runner:
         now_ms = _now_ms()
         self._record = with_schedule(self._record, values, now_ms)
         request = self._latest_request()
+        wait_ms = self._until_due_ms(now_ms)
         if self._repeated is not None:
             self._run(values, now_ms, self._repeated.request)
             self._repeated = None
         elif request not in (0, self._record.request):
             self._run(values, now_ms, request)
-        elif due_ms(self._record) <= now_ms:
+        elif wait_ms <= 0:
             self._run(values, now_ms, 0)
         else:
             self._publish()  # The schedule may be new, or a former owner's delayed record may have replaced this one.
-            self._wakeup.wait(min(due_ms(self._record) - now_ms, POLL_INTERVAL_MS) / 1_000)
+            self._wakeup.wait(min(wait_ms, POLL_INTERVAL_MS) / 1_000)
+
+    def _until_due_ms(self, now_ms: int) -> int:
+        try:
+            return due_ms(self._record) - now_ms
+        except UnknownZoneError:  # Status names the package. The schedule continues when that is installed.
+            return POLL_INTERVAL_MS
 
     def _run(self, values: Values, now_ms: int, request: int) -> None:
         run = TaskRun(started_ms=now_ms, node=self._resource.node_name, request=request)

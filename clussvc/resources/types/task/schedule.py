@@ -24,7 +24,8 @@ def with_schedule(record: TaskRecord, values: Mapping[str, PropertyValue], now_m
     A new schedule applies from now. If the old one has missed a run, the times of the new one count that are closer
     to that run than to the previous one.
     """
-    updated = replace(record, schedule=str(values["Schedule"]).strip(), time_zone=str(values["TimeZone"]).strip())
+    zone = str(values["TimeZone"]).strip() or "UTC"
+    updated = replace(record, schedule=str(values["Schedule"]).strip(), time_zone=zone)
     if record.since_ms is None:
         return replace(updated, since_ms=now_ms)
     if updated == record or not record.schedule:

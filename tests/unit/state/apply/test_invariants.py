@@ -17,6 +17,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.networks import Interface
+from clussvc.model.objects.nodes import UnmetDuty
 from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.outages.open_incidents import AlertState
@@ -120,6 +121,7 @@ from clussvc.state.updates import (
     ReportStops,
     ReportSuspensions,
     ReportUnfencing,
+    ReportUnmetDuties,
     ReportUnready,
     RequestFailover,
     ResourceFailure,
@@ -357,6 +359,11 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(ReportStall, node=NODES, message=st.just("It stalled.")),
     st.builds(ReportQuorumAccess, node=NODES, trouble=st.sampled_from(["", "it is gone"])),
     st.builds(ForcePrimary, resource=RESOURCES, node=NODES),
+    st.builds(
+        ReportUnmetDuties,
+        node=NODES,
+        unmet=st.tuples(st.builds(UnmetDuty, resource=st.none() | RESOURCES, package=st.just("tzdata"))),
+    ),
     st.builds(ReportSecondCopies, node=NODES, resources=st.dictionaries(RESOURCES, st.just("it runs"), max_size=2)),
     st.builds(ReportUnready, node=NODES, resources=st.dictionaries(RESOURCES, st.just("no disk."), max_size=2)),
     st.builds(

@@ -18,7 +18,7 @@ from clussvc.resources.types.mariadb.backup.files import CHUNK_BYTES, Stream, wr
 from clussvc.resources.types.mariadb.backup.records import Backup, Timeline
 from clussvc.resources.types.mariadb.backup.repository import BACKUP_RECORD, BACKUP_STREAM, PARTIAL, Repository
 from clussvc.resources.types.mariadb.integrity import lineage
-from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server import programs, settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.session import Session, SqlError
@@ -108,6 +108,7 @@ class BaseBackup:
 
     def _store(self, path: GuardedPath, parent: Backup | None) -> Stream:
         layout = self._layout
+        programs.require(layout, programs.BACKUPS)
         self._notes.remove_tree()
         self._notes.mkdir()
         words = [layout.program("mariadb-backup"), f"--defaults-file={layout.folder / 'backup.cnf'}", "--backup"]

@@ -46,6 +46,7 @@ from clussvc.resources.types.mariadb.backup.recovery_plan import (
 )
 from clussvc.resources.types.mariadb.backup.repository import Repository, create_stanza, stanza_exists
 from clussvc.resources.types.mariadb.integrity import lineage
+from clussvc.resources.types.mariadb.server import programs
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session
@@ -198,6 +199,7 @@ class Actions:
 
     def restore(self, target: Mapping[str, Any], scratch: str, *, resume: bool = False) -> dict[str, Any]:
         """Recover to a target in a scratch directory."""
+        programs.require(self._layout, programs.BACKUPS)
         plan = plan_recovery(self._repository, Target(**target))
         require_archived(self._repository, plan)
         recovery = Recovery(self._repository, plan, self._layout, GuardedPath(scratch), self._progress)

@@ -107,6 +107,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
 
 def _read_options(job: Job, layout: Layout, config: str) -> dict[str, str]:
     """Read the options as the server's user, who may be able to include any file in them."""
+    programs.require(layout, programs.ADOPTION)
     defaults = [f"--defaults-file={config}"] if config else []
     done = job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"], user=layout.user)
     if done.status:

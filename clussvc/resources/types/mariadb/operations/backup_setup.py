@@ -29,12 +29,13 @@ _SCHEDULES: Final = {
 
 
 def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
-    """Check the new properties on the primary."""
+    """Check the new properties on the primary, and their programs and time zone on every node."""
     database = Database(cluster, given["group"])
     database.lock(cluster)
     changes = _changes(database, given)
     require_encryption_choice(database.properties(), changes, unencrypted=given["unencrypted"])
     server = database.job(backup_node(database), "backup.check_setup", changes=changes)
+    cluster.call(api.configuration.suppose([database.change_of(changes)]))
     risks = _risks(database, changes, is_used=server["is_used"])
     return Plan(
         description=f"backup setup of {database.group}",

@@ -21,6 +21,7 @@ from clussvc.resources.types.mariadb.backup.preparation import prepare_command
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.replication.unacknowledged import spare_connections
+from clussvc.resources.types.mariadb.server import programs
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, size_of
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, NO_LIMIT_MS, Server
@@ -47,6 +48,9 @@ class Donor:
         """Answer a request for a clone. ``is_blocked`` is whether commits wait for a replica that is missing."""
         if server.layout.reset_mark.exists():
             channel.send({"error": "the primary's history was erased, and it is about to restart", "busy": True})
+            return
+        if problems := programs.describe_absent(server.layout, programs.CLONES):
+            channel.send({"error": f"on the primary, {'; '.join(problems)}"})
             return
         if not self._lock.acquire(timeout=5):
             channel.send({"error": "the primary is being cloned by another node", "busy": True})
@@ -103,6 +107,7 @@ def _copy_output(pipe: int, process: Process, channel: Channel) -> None:
 
 def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Callable[[str], None]) -> None:
     """Build a complete data directory in ``layout.incoming``. Raises ClusterError and OSError."""
+    programs.require(layout, programs.CLONES)
     layout.incoming.remove_tree(ignore_errors=True)
     channel.send({"request": "clone"})
     needed = int(_answer(channel)["bytes"])

@@ -6,20 +6,35 @@ import os
 import pwd
 import re
 import subprocess
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.types import error_text, missing, package_hint, raise_if_aborted, with_remedy
+from clussvc.plugin.types import ClusterError, error_text, missing, package_hint, raise_if_aborted, with_remedy
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import driver_problems
 
+SERVER: Final = ("mariadbd",)
+CLONES: Final = ("mariadb-backup", "mbstream")
+FIRST_START: Final = ("mariadb-install-db", *CLONES)
+"""A node without data either creates the database or clones it."""
+BACKUPS: Final = CLONES
+"""Also for restores and restore tests."""
+UPGRADES: Final = ("mariadb-upgrade", "mariadb", "mariadb-check")
+"""The first runs the others."""
+ADOPTION: Final = ("my_print_defaults",)
 PACKAGES: Final = {
     "mariadbd": "mariadb-server",
     "mariadb-install-db": "mariadb-server",
     "mariadb-backup": "mariadb-backup",
     "mbstream": "mariadb-backup",
+    "mariadb-upgrade": "mariadb-server",
+    "mariadb": "mariadb-client",
+    "mariadb-check": "mariadb-client",
+    "my_print_defaults": "mariadb-server",
 }
+"""Every program that the cluster runs, with its package on Debian. A test compares the lists with the source."""
 VERSION_TIMEOUT_S: Final = 30
 _OLDEST: Final = {(10, 11): 9, (11, 0): 99, (11, 1): 6, (11, 2): 5, (11, 3): 99, (11, 4): 3, (11, 5): 2}
 """The first release of each series in which ``--init-rpl-role`` decides whether a recovery truncates the binary log."""
@@ -38,18 +53,46 @@ def version_problem(version: str) -> str:
 
 
 def installation_problems(layout: Layout) -> list[str]:
-    """Return a sentence for each program, library or user that is missing or unsuitable."""
+    """Return a sentence for each program, library or user that the server needs to start, and lacks."""
     server = layout.program("mariadbd")
     if not _is_installed(server) and _is_installed(other := layout.program("mysqld")):
         server = other
     lacks_user = missing(users=[layout.user])
     if _is_installed(server) and not lacks_user and (problem := _server_problem(server, layout.user)):
         return [problem]
-    absent = {package: name for name, package in reversed(PACKAGES.items()) if not _is_installed(layout.program(name))}
-    problems = [
-        f"there is no program {name}; install the package {package_hint(package)}" for package, name in absent.items()
-    ]
-    return [*problems, *lacks_user, *driver_problems()]
+    needed = SERVER if _has_data(layout) else (*SERVER, *FIRST_START)
+    return [*describe_absent(layout, needed), *lacks_user, *driver_problems()]
+
+
+def package_of(name: str) -> str:
+    """Return the package with that program on this distribution."""
+    return package_hint(PACKAGES[name], rhel="mariadb-server-utils" if name == "mariadb-upgrade" else "")
+
+
+def absent(layout: Layout, names: Iterable[str]) -> dict[str, str]:
+    """Return those of the programs that this node lacks, each with its package."""
+    return {name: package_of(name) for name in names if not _is_installed(layout.program(name))}
+
+
+def require(layout: Layout, names: Iterable[str]) -> None:
+    """Raise ClusterError(``program-not-found``) unless this node has all these programs."""
+    if problems := describe_absent(layout, names):
+        raise ClusterError("program-not-found", "; ".join(problems))
+
+
+def describe_absent(layout: Layout, names: Iterable[str]) -> list[str]:
+    """Return a sentence for each package that has one of the missing programs."""
+    first_programs: dict[str, str] = {}
+    for name, package in absent(layout, names).items():
+        first_programs.setdefault(package, name)
+    return [f"there is no program {name}; install the package {package}" for package, name in first_programs.items()]
+
+
+def _has_data(layout: Layout) -> bool:
+    try:
+        return layout.has_data
+    except OSError:
+        return False
 
 
 def _is_installed(program: str) -> bool:

@@ -11,6 +11,7 @@ from typing import Final
 
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError, Resource, command
+from clussvc.resources.types.mariadb.server import programs
 from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 
 Version = tuple[int, ...]
@@ -57,6 +58,7 @@ def _recorded_version(data: GuardedPath) -> Version:
 
 def _run(resource: Resource, server: Server, *, all_tables: bool) -> None:
     layout = server.layout
+    programs.require(layout, programs.UPGRADES)
     words = [layout.program("mariadb-upgrade"), f"--defaults-file={layout.folder / 'backup.cnf'}"]
     # Without --force it does nothing within a series, although such releases also correct system tables and views.
     words += ["--force", "--skip-write-binlog", "--silent", f"--tmpdir={layout.run}"]

@@ -80,6 +80,11 @@ def restore_command(values: Mapping[str, PropertyValue], *options: str) -> str:
     return shlex.join(command(values, *options, "archive-get")).replace("%", "%%") + ' %f "%p"'
 
 
+def standby_restore_command(values: Mapping[str, PropertyValue]) -> str:
+    """Return restore_command for a standby, which goes on without pgBackRest. The status 127 would stop the server."""
+    return f"command -v pgbackrest >/dev/null || exit 1; {restore_command(values)}"
+
+
 def archive_command(values: Mapping[str, PropertyValue]) -> str:
     """Return the value of archive_command."""
     return shlex.join(command(values, "archive-push")).replace("%", "%%") + ' "%p"'

@@ -23,6 +23,7 @@ from clussvc.resources.types.postgresql.server.logs.program_output import parsin
 from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.guarded.path import READ_BYTES_MAX
+from clussvc.system.host.distribution import package_hint
 from clussvc.system.process.run_as import owner_ids
 
 Run = Callable[[Sequence[str]], Finished]
@@ -43,7 +44,8 @@ class Repository:
     def call(self, *arguments: str) -> str:
         """Run pgBackRest, and return its standard output."""
         if not shutil.which("pgbackrest"):
-            raise ClusterError("program-not-found", "pgBackRest is not installed. Install the package pgbackrest")
+            package = package_hint("pgbackrest")
+            raise ClusterError("program-not-found", f"pgBackRest is not installed. Install the package {package}")
         # The runners mix warnings into the output, and keep only the end of a long one.
         with tempfile.NamedTemporaryFile("rb", prefix="clussvc-pgbackrest-") as output:
             os.fchown(output.fileno(), *owner_ids(str(self.values["User"]), ""))

@@ -28,6 +28,7 @@ from clussvc.resources.types.postgresql.backup.staging import Staging
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.programs import RESTORE_TESTS, describe_absent
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, segment_start
 
 SOCKET_DIRECTORY_BYTES_MAX: Final = 92
@@ -107,6 +108,8 @@ def _verify_checksums(context: Job, plan: RecoveryPlan) -> None:
     control = data_directory.parse_control(context.run([programs / "pg_controldata", data]).output)
     if control.get("Data page checksum version") == "0":
         return
+    if problem := describe_absent(programs, RESTORE_TESTS):
+        raise ClusterError("program-not-found", problem)
     context.progress("verifying the page checksums")
     done = context.run([programs / "pg_checksums", "--check", "-D", data])
     if done.status:

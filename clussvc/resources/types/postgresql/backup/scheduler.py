@@ -15,7 +15,6 @@ from clussvc.plugin import masking
 from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times, schedule_problems
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.plugin.types.base import Finished, update_warning
-from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
@@ -90,15 +89,6 @@ class BackupWorker(Worker):
             yield "BackupStanza cannot be combined with BackupCommand or BackupArchiveCommand; use one tool"
         if not str(values.get("BackupArchiveCommand") or "").isprintable():
             yield "BackupArchiveCommand has a control character; write it on one line"
-
-    @classmethod
-    def ready(cls, values: Mapping[str, PropertyValue]) -> Iterable[str]:
-        """Check that pgBackRest is installed if it is used."""
-        return (
-            (missing(programs=["pgbackrest"]) or pgbackrest.version_problems())
-            if pgbackrest.is_configured(values)
-            else ()
-        )
 
     def prepare(self) -> None:
         """Write the configuration of pgBackRest, and derive the archive settings."""

@@ -29,6 +29,7 @@ from clussvc.resources.types.postgresql.operations.paused_work import pausing_se
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_directory import parse_control
+from clussvc.resources.types.postgresql.server.programs import RESTORES, describe_absent
 from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
 from clussvc.system.guarded import GuardedPath
 
@@ -162,8 +163,11 @@ class Staging:
             raise ClusterError(NOT_REACHED, f"{problem}. {remedy}")
         if server.half_dropped and plan.target.kind in ("time", "xid"):
             # A replay stops only at the next commit, and DROP DATABASE removes the files before its commit.
-            lsn = server.after_last_commit()
+            lack = describe_absent(self._programs, RESTORES)
+            lsn = "" if lack else server.after_last_commit()
             remedy = f"Use --lsn {lsn}, which has the same commits" if lsn else "Choose an earlier target"
+            if lack:
+                remedy += f". The exact position is unknown, because {lack}"
             problem = f"at this target, DROP DATABASE has already destroyed {', '.join(server.half_dropped)}"
             raise ClusterError("target-unusable", f"{problem}. {remedy}")
         if last:

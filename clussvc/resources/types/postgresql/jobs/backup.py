@@ -97,6 +97,8 @@ def upgrade_stanza(context: Job, *, online: bool = True) -> None:
 @job(exclusive=False)
 def check_repository(context: Job, changes: dict[str, Any], system: str, backup: str = "") -> None:
     """Check that this node sees the stanza, and a backup that another node has just written."""
+    if too_old := pgbackrest.version_problems():
+        raise ClusterError(FAILED, too_old[0])
     with opened(changed(context.values, changes), context.run) as repository:
         catalog = repository.catalog(system=system, missing_ok=True)
     if not catalog.archives or backup not in ("", *(each.label for each in catalog.backups)):

@@ -19,6 +19,7 @@ from clussvc.resources.types.postgresql.replication.upstream import conninfo_tex
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
+from clussvc.resources.types.postgresql.server.programs import STANDBY_CLUSTER, describe_absent
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, lsn_of, segment_suffix
 from clussvc.system.guarded import GuardedPath
@@ -122,6 +123,7 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
         doubts = [line for line in done.output.splitlines() if not line[:1].isspace() and not _STOPPED.search(line)]
         running = not done.status or any("FATAL" in line or "password" in line for line in doubts)
         unreachable = bool(doubts) and not running
+    lack = describe_absent(context.programs, STANDBY_CLUSTER)
     return {
         "node": context.node,
         "position": [end.timeline, end.offset],
@@ -131,7 +133,8 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
         "source_running": running,
         "source_unreachable": unreachable,
         "silent_s": _age_s(context, end, int(segment_bytes)),
-        "complete": not running and _ends_with_shutdown(context, end, int(segment_bytes)),
+        "complete": not running and not lack and _ends_with_shutdown(context, end, int(segment_bytes)),
+        "unverifiable": lack,
     }
 
 

@@ -31,9 +31,9 @@ from clussvc.resources.types.postgresql.server.origin import (
     settle_origin,
     unlogged_tables,
 )
+from clussvc.resources.types.postgresql.server.programs import UPGRADE
 from clussvc.system.guarded import GuardedPath
 
-UPGRADE_PROGRAMS: Final = ("pg_upgrade", "initdb", "pg_ctl", "pg_dump", "pg_dumpall", "pg_restore", "vacuumdb")
 KEEPS_SLOTS_VERSION: Final = 17
 KEEPS_STATISTICS_VERSION: Final = 18
 BACKLOG_AGE_MAX_S: Final = 60
@@ -100,7 +100,7 @@ def check(
         if settings.get("archive_command") and not pgbackrest.is_configured(context.values):
             found["notes"].append("the upgraded database has a new system identifier. Give it a new archive and backup")
     try:
-        new = prerequisites.require_programs(context, programs, version, *UPGRADE_PROGRAMS)
+        new = prerequisites.require_programs(context, programs, version, *UPGRADE)
         lacking = list(prerequisites.catalog_problems(context, new, version, primary["catalog"]))
         rejected = prerequisites.settings_problems(context, new, settings, layout.data)
         problems += lacking + rejected
@@ -197,7 +197,7 @@ def _pgbackrest_problems(context: Job, programs: Path, version: str) -> Iterator
 @job(exclusive=True)
 def convert(context: Job, version: str, programs: str, template: list[str]) -> None:
     """Run pg_upgrade on the stopped data of the last primary, unless that has been done."""
-    new = prerequisites.require_programs(context, programs, version, *UPGRADE_PROGRAMS)
+    new = prerequisites.require_programs(context, programs, version, *UPGRADE)
     try:
         pg_upgrade.Conversion(context, new, version, template).convert()
     except (ClusterError, OSError) as error:

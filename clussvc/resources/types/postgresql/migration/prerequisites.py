@@ -16,12 +16,12 @@ from clussvc.resources.types.postgresql.migration.tools import installed_version
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import find_programs, version_of
 from clussvc.resources.types.postgresql.server.installation import server_package
+from clussvc.resources.types.postgresql.server.programs import MIGRATION, describe_absent
 from clussvc.system.files import replace_file
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.host.distribution import detect
 from clussvc.system.storage.mounts import mounts
 
-PROGRAMS: Final = ("psql", "pg_basebackup", "pg_rewind", "pg_controldata", "pg_resetwal")
 SPARE_BYTES: Final = 64 << 20
 _SHARE_DIRECTORIES: Final = ("share", "share/postgresql", "share/pgsql")
 
@@ -37,8 +37,8 @@ def require_programs(context: Job, given: str, version: str, *more: str) -> Path
     if re.split(r"\D", installed)[0] != version:
         problem = f"{programs} has PostgreSQL {installed}, not {version}. Name the right directory with --programs"
         raise ClusterError("program-not-found", problem)
-    if absent := [name for name in (*PROGRAMS, *more) if not (programs / name).exists()]:
-        raise ClusterError("program-not-found", f"{programs} lacks {', '.join(absent)}. Install all server programs")
+    if problem := describe_absent(programs, (*MIGRATION, *more)):
+        raise ClusterError("program-not-found", problem)
     return programs
 
 

@@ -30,13 +30,14 @@ _SCHEDULES: Final = {
 
 
 def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
-    """Check the new properties on the primary."""
+    """Check the new properties on the primary, and their programs and time zone on every node."""
     database = lock_database(cluster, given["group"])
     present, group = database.properties(), database.group
     changes = _changes(group, present, given)
     repository.require_encryption_choice(present, changes, unencrypted=given["unencrypted"])
     wanted = {**present, **changes}
     server = database.job(backup_node(database), "backup.check_setup", changes=changes)
+    cluster.call(api.configuration.suppose([database.change_of(_values_to_store(present, changes))]))
     archives = bool(wanted.get("BackupStanza") or wanted.get("BackupArchiveCommand"))
     restarts = archives and server["archive_mode"] != "on"
     risks = _risks(database, present, wanted, server) if archives else []
@@ -72,6 +73,15 @@ def _changes(group: str, present: Mapping[str, Any], given: Mapping[str, Any]) -
     return changes | dict.fromkeys(HOOKS.values()) | repository.repository_changes(group, present, given)
 
 
+def _values_to_store(present: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    values = dict(changes)
+    if not {**present, **changes}.get("BackupStanza"):
+        values |= dict.fromkeys((SCHEDULE, RECORD))
+    elif not present.get("BackupStanza"):
+        values |= default_restore_tests(present)
+    return {name: value for name, value in values.items() if value is not None or present.get(name)}
+
+
 def _risks(
     database: Database, present: Mapping[str, Any], wanted: Mapping[str, Any], server: Mapping[str, Any]
 ) -> list[str]:
@@ -103,12 +113,7 @@ def store_settings(run: Run, _: None) -> None:
     """Set the properties. If archiving is turned on, the replicas restart by themselves."""
     database = database_of(run)
     present = database.properties()
-    changes = _changes(database.group, present, run.arguments)
-    if not {**present, **changes}.get("BackupStanza"):
-        changes |= dict.fromkeys((SCHEDULE, RECORD))
-    elif not present.get("BackupStanza"):
-        changes |= default_restore_tests(present)
-    values = {name: value for name, value in changes.items() if value is not None or present.get(name)}
+    values = _values_to_store(present, _changes(database.group, present, run.arguments))
     if not run.state.get("stored"):
         replicas = [node["name"] for node in database.nodes if node["role"] == "replica" and node["in_sync"]]
         run.change(database.change_of(values), stored=True, replicas=replicas)

@@ -133,6 +133,8 @@ def await_shutdown(run: Run, _: None) -> None:
         return
     database = database_of(run)
     wal = _await_streaming(database)
+    if wal.get("unverifiable") and not run.arguments["force"]:
+        raise failure(f"{_unverifiable(wal)} Keep the source running until then.", "program-not-found")
     run.progress("Waiting for the source to shut down. Stop it now.")
     while True:
         while wal["streaming"]:
@@ -204,9 +206,9 @@ def _absent_nodes(database: Database) -> list[str]:
 
 
 def _newest(database: Database) -> dict[str, Any]:
-    """Return the state of the first node that has the most WAL."""
+    """Return the state of the first node that has the most WAL, and if possible can read it."""
     states = [database.job(node, "standby.inspect") for node in _online_nodes(database)]
-    best = max(states, key=lambda state: state["position"])
+    best = max(states, key=lambda state: (state["position"], not state.get("unverifiable")))
     return {**best, "source_running": any(state["source_running"] for state in states)}
 
 
@@ -227,6 +229,10 @@ def _await_streaming(database: Database) -> dict[str, Any]:
     )
 
 
+def _unverifiable(wal: Mapping[str, Any]) -> str:
+    return f"{wal['node']} cannot verify a clean shutdown of the source: {wal['unverifiable']}."
+
+
 def _risks(database: Database, wal: Mapping[str, Any], *, is_watched: bool) -> list[str]:
     """Return what a promotion could lose. ``is_watched`` means that the operation has seen the stream end."""
     if wal["source_running"]:
@@ -239,9 +245,11 @@ def _risks(database: Database, wal: Mapping[str, Any], *, is_watched: bool) -> l
     if wal["complete"]:
         return []
     commit = f", with a last commit at {wal['last_commit']}" if wal["last_commit"] else ""
+    how = "" if wal.get("unverifiable") else " without a clean shutdown,"
     return [
-        f"The WAL received from the source ends without a clean shutdown, at {wal['end']}{commit}. Later commits"
-        " would be lost. Make sure that the source is stopped and stays stopped.",
+        f"The WAL received from the source ends{how} at {wal['end']}{commit}. Later commits would be lost. Make sure"
+        " that the source is stopped and stays stopped.",
+        *([_unverifiable(wal)] if wal.get("unverifiable") else []),
         *(f"The replica on {node} is not online, and may have more WAL." for node in _absent_nodes(database)),
     ]
 

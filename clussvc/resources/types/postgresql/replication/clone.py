@@ -110,7 +110,7 @@ class CloneWorker(Worker):
     def settings(self) -> dict[str, str]:
         """Let a replica that is catching up read the archive."""
         if pgbackrest.is_configured(self.server.values) and (self._layout.directory / CATCHING_UP).exists():
-            return {"restore_command": pgbackrest.restore_command(self.server.values)}
+            return {"restore_command": pgbackrest.standby_restore_command(self.server.values)}
         return {}
 
     def before_start(self) -> None:

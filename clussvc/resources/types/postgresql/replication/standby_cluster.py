@@ -161,7 +161,7 @@ class StandbyClusterWorker(Worker):
             return {"primary_slot_name": slot_of(node), "wal_retrieve_retry_interval": "100ms"}
         settings = {"primary_slot_name": source_slot(values, node), "wal_retrieve_retry_interval": "2s"}
         if values.get("SourceStanza"):
-            settings["restore_command"] = pgbackrest.restore_command(repository_values(values))
+            settings["restore_command"] = pgbackrest.standby_restore_command(repository_values(values))
         return settings
 
     def before_start(self) -> None:

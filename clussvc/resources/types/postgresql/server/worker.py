@@ -76,11 +76,6 @@ class Worker:
         """Return the problems of the properties that do not depend on the node."""
         return ()
 
-    @classmethod
-    def ready(cls, values: Mapping[str, PropertyValue]) -> Iterable[str]:
-        """Return the prerequisites that this node lacks."""
-        return ()
-
     def prepare(self) -> None:
         """Write files that follow from the properties. Called at the start and after each change."""
 

@@ -119,6 +119,19 @@ def test_schedules_match_cron(text, zone, after, due):
     assert CronSchedule(text, zone).after(datetime.fromisoformat(f"{after}Z")) == datetime.fromisoformat(f"{due}Z")
 
 
+def is_running(record):
+    return TaskRecord.of({RUNS: record}).unfinished is not None
+
+
+def test_a_task_without_its_time_zone_stays_online_and_runs_only_on_request(driver, tmp_path):
+    task = Task(driver, tmp_path, Schedule="* * * * *", TimeZone="Gone/Zone", LastRun=LONG_AGO)
+    driver.wait(PropertyChanged, lambda change: change.name == RUNS)
+    task.change(**{RUN_REQUEST: 7})
+    begun = driver.wait(PropertyChanged, lambda change: change.name == RUNS and is_running(change.value))
+
+    assert 7 == TaskRecord.of({RUNS: begun.value}).unfinished.request
+
+
 @pytest.mark.parametrize(
     ("name", "value", "words"),
     [
@@ -126,7 +139,6 @@ def test_schedules_match_cron(text, zone, after, due):
         ("Schedule", "61 * * * *", "59"),
         ("Schedule", "0 0 30 2 *", "no such day"),
         ("Schedule", "0 0 * * 8", "weekdays"),
-        ("TimeZone", "Berlin", "Europe/Berlin"),
         ("IfMissed", "yes", "run or skip"),
         ("LastRun", "never", "LastRun"),
     ],

@@ -34,6 +34,7 @@ from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.postgresql.server.data_directory import space_shortage
 from clussvc.resources.types.postgresql.server.logs.server_log import FILE_BYTES_MAX
+from clussvc.resources.types.postgresql.server.programs import SHARED_DISK
 from clussvc.system.guarded import GuardedPath
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 from tests.ports import free_port
@@ -438,11 +439,10 @@ def test_ready_reports_missing_prerequisites() -> None:
         port = taken.getsockname()[1]
         said = call_ready(TYPE, {**values, "Port": port}).problems
     assert (
-        "there is no program /usr/no/postgres",
-        "there is no program /usr/no/psql",
+        *(f"there is no program /usr/no/{name}" for name in SHARED_DISK),
         "there is no user nobody-here",
         f"port {port} is taken",
-    ) == tuple(each.partition(" by ")[0] for each in said)
+    ) == tuple(each.partition(" by ")[0].partition("; install the package ")[0] for each in said)
 
 
 def test_ready_reports_a_missing_major_version() -> None:
