@@ -41,6 +41,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.peers.hiccup_subjects import SUBJECTS, Subject
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.cluster import run_cli
@@ -257,21 +258,23 @@ def main() -> int:
     arguments.output.parent.mkdir(parents=True, exist_ok=True)
     trials: list[dict[str, Any]] = []
     about = {"machine": machine(), "profile": arguments.profile}
+    failures = Failures()
     for name in arguments.subjects:
         if (program := SUBJECTS[name][0]) and shutil.which(program) is None:
             print(f"{name}: skipped, since {program} is not installed", flush=True)
             continue
-        for one in measure(name, arguments):
-            trials.append(one)
-            arguments.output.write_text(json.dumps({**about, "trials": trials}, indent=1) + "\n")
-            harm = ", ".join(what for what in ("restarted", "moved", "broken") if one[what]) or "unharmed"
-            print(
-                f"{time.strftime('%H:%M:%S')} {name} {one['fault']:<10} {one['length_s']:6.2f} s: back after"
-                f" {one['resumed_s']:6.3f} s, {harm} (load {one['load']})",
-                flush=True,
-            )
+        with failures.contained(name):
+            for one in measure(name, arguments):
+                trials.append(one)
+                arguments.output.write_text(json.dumps({**about, "trials": trials}, indent=1) + "\n")
+                harm = ", ".join(what for what in ("restarted", "moved", "broken") if one[what]) or "unharmed"
+                print(
+                    f"{time.strftime('%H:%M:%S')} {name} {one['fault']:<10} {one['length_s']:6.2f} s: back after"
+                    f" {one['resumed_s']:6.3f} s, {harm} (load {one['load']})",
+                    flush=True,
+                )
     print(f"\n{table(trials)}\n\nResults saved to {arguments.output}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":

@@ -30,6 +30,7 @@ from typing import Any, Final
 
 from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
 from tests.lab.cluster import Cluster
@@ -278,18 +279,20 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
         directory = Path(name)
         with shared_disk(directory) as disk:
+            failures = Failures()
             for place, tag in enumerate(arguments.contenders):
                 if tag.startswith("pacemaker") and not shutil.which("pacemakerd"):
                     print(f"{tag} is skipped: install pacemaker corosync resource-agents pacemaker-cli-utils kmod")
                     continue
                 start = 1 + place * arguments.rounds
-                for row in measure(tag, disk, directory / tag, arguments.rounds, start, rng):
-                    found.append(row)
-                    print(
-                        f"{row['contender']:<40} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
-                        f"  {row['lost']} of {row['acknowledged']} lost, load {row['load']}",
-                        flush=True,
-                    )
+                with failures.contained(tag):
+                    for row in measure(tag, disk, directory / tag, arguments.rounds, start, rng):
+                        found.append(row)
+                        print(
+                            f"{row['contender']:<40} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
+                            f"  {row['lost']} of {row['acknowledged']} lost, load {row['load']}",
+                            flush=True,
+                        )
     path = arguments.add or RESULTS / f"postgresql-{time.strftime('%Y%m%dT%H%M%S')}.json"
     if path.exists():
         found = json.loads(path.read_text())["rounds"] + found
@@ -297,7 +300,7 @@ def main() -> int:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=2) + "\n")
     print(f"\nResults saved to {path}")
-    return 1 if any(one["lost"] for one in found) else 0
+    return 1 if any(one["lost"] for one in found) else failures.exit_code
 
 
 if __name__ == "__main__":

@@ -41,6 +41,7 @@ from typing import Any
 from benchmarks.pauses.faults import PAUSE
 from benchmarks.peers.patroni import SYNCHRONOUS, TUNED, ArchivingPatroni, Patroni
 from benchmarks.postgresql import RESULTS, table
+from benchmarks.support.failures import Failures
 from benchmarks.support.lease import await_quiet_lease, lease_ms
 from benchmarks.support.machine import machine
 from benchmarks.support.prediction import predicted_outage
@@ -206,16 +207,16 @@ def main() -> int:
         cost(contenders[0], arguments.rounds)
         return 0
     rng = random.Random(arguments.seed)
-    found = [
-        one
-        for each in contenders
-        for one in outages(each, arguments.faults, arguments.rounds, rng, archiving=arguments.archive)
-    ]
+    found: list[dict[str, Any]] = []
+    failures = Failures()
+    for contender in contenders:
+        with failures.contained(contender):
+            found += outages(contender, arguments.faults, arguments.rounds, rng, archiving=arguments.archive)
     print(table(found), *ratios(found), sep="\n")
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"replicas-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.write_text(json.dumps({"machine": machine(), "archive": arguments.archive, "rounds": found}, indent=1))
-    return any(one["lost"] for one in found if not one["contender"].startswith("patroni"))
+    return any(one["lost"] for one in found if not one["contender"].startswith("patroni")) or failures.exit_code
 
 
 if __name__ == "__main__":

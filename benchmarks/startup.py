@@ -26,6 +26,7 @@ from typing import Any, Final
 from benchmarks.peers.clussvc import Clussvc
 from benchmarks.peers.contender import Contender
 from benchmarks.peers.pacemaker import Pacemaker
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from clussvc.admin.client import connect
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
@@ -158,8 +159,10 @@ def main() -> int:
     parser.add_argument("--output", type=Path)
     arguments = parser.parse_args()
     found = measure_beside(arguments.beside, arguments.times) if arguments.beside else measure_clussvc(arguments.times)
+    failures = Failures()
     if not arguments.no_pacemaker and not arguments.beside:
-        found += measure_pacemaker(arguments.times)
+        with failures.contained("Pacemaker"):
+            found += measure_pacemaker(arguments.times)
     print(f"{'program':<56} {'median ms':>10} {'min':>8} {'max':>8} {'cpu ms':>8} {'ratio':>8}")
     for one in found:
         rest = " ".join(f"{one.get(key, ''):>8}" for key in ("min_ms", "max_ms", "cpu_ms", "ratio"))
@@ -171,7 +174,7 @@ def main() -> int:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "programs": found}, indent=2) + "\n")
     print(f"\nResults saved to {path}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":

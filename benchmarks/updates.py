@@ -25,6 +25,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from clussvc import __version__
 from clussvc.admin.client import connect
@@ -208,9 +209,15 @@ def main() -> int:
         versions["etcd"] = output.splitlines()[0].split()[-1]
     print(f"{'contender':<10} {'clients':>7} {'per second':>11} {'median ms':>10} {'p99 ms':>8} {'max ms':>8}")
     synced_ms = 0.0
+    failures = Failures()
     for kind, make in contenders.items():
         temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-        with temporary as directory, Lab(directory=Path(directory)) as lab, make(lab) as (node, where):
+        with (
+            failures.contained(kind),
+            temporary as directory,
+            Lab(directory=Path(directory)) as lab,
+            make(lab) as (node, where),
+        ):
             synced_ms = round(sync_ms(Path(directory)), 3)
             for clients in arguments.clients:
                 one = measure(kind, node, where, clients, arguments.seconds)
@@ -226,7 +233,7 @@ def main() -> int:
     said_all = {"machine": machine(), "versions": versions, "sync_ms": synced_ms, "steps": found}
     path.write_text(json.dumps(said_all, indent=2) + "\n")
     print(f"Results saved to {path}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":

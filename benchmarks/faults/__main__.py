@@ -29,6 +29,7 @@ from benchmarks.faults.subjects import CONTENDERS, Subject, repair
 from benchmarks.faults.tables import flaws, tables
 from benchmarks.faults.trial import Row
 from benchmarks.hiccups import RESULTS
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from cluster_cli.lab.lab import Lab
 
@@ -120,18 +121,20 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     arguments.output.parent.mkdir(parents=True, exist_ok=True)
     results = {"machine": machine(), "trials": []}
+    failures = Failures()
     for name in arguments.contenders:
         if (program := CONTENDERS[name].program) and shutil.which(program) is None:
             print(f"{name}: skipped, since {program} is not installed", flush=True)
             continue
         placements = PLACEMENTS[arguments.owner_coordinates] if name.startswith("clussvc") else [False]
         logs = arguments.output.with_suffix(".logs")
-        for row in measure(name, arguments.faults, placements * arguments.rounds, logs, arguments.hold):
-            results["trials"].append(row)
-            arguments.output.write_text(json.dumps(results, indent=1) + "\n")
-            print(_line(row), flush=True)
+        with failures.contained(name):
+            for row in measure(name, arguments.faults, placements * arguments.rounds, logs, arguments.hold):
+                results["trials"].append(row)
+                arguments.output.write_text(json.dumps(results, indent=1) + "\n")
+                print(_line(row), flush=True)
     print(f"\n{tables(results['trials'])}\n\nResults saved to {arguments.output}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":

@@ -39,6 +39,7 @@ from benchmarks.mariadb.by_hand import Control
 from benchmarks.mariadb.databases import Managed
 from benchmarks.mariadb.tables import tables
 from benchmarks.postgresql import RESULTS
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from tests.lab.commit_client import PROGRAMS
 
@@ -152,10 +153,13 @@ def _run_comparisons(arguments: argparse.Namespace) -> bool:
         "rate": partial(comparisons.rate, arguments.pairs),
     }
     rows = []
+    failures = Failures()
     for part in arguments.only:
         path = _path(arguments, part)
-        rows += _record(part, measurements[part](path.with_suffix(".logs")), path, arguments)
-    return not any(row.get("lost") and not row["contender"].startswith("pacemaker") for row in rows)
+        with failures.contained(part):
+            rows += _record(part, measurements[part](path.with_suffix(".logs")), path, arguments)
+    has_lost = any(row.get("lost") and not row["contender"].startswith("pacemaker") for row in rows)
+    return not (has_lost or failures.names)
 
 
 def _run_endurance(arguments: argparse.Namespace) -> bool:

@@ -41,6 +41,7 @@ from benchmarks.peers.clussvc import CheckedAddress, Clussvc, NewCluster
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from cluster_cli.lab.lab import Lab, Node, Probe, eventually
 from cluster_cli.lab.probe import longest_gap
@@ -247,15 +248,17 @@ def main() -> int:
     path = arguments.output or RESULTS / f"peers-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     rounds: list[dict[str, Any]] = []
+    failures = Failures()
     for tag in arguments.contenders:
         program, _ = CONTENDERS[tag]
         if program and shutil.which(program) is None:
             print(f"{tag}: skipped, since {program} is not installed (Debian: {PACKAGES[program]})", flush=True)
             continue
-        rounds += measure(tag, arguments.faults, arguments.rounds, arguments.seed)
+        with failures.contained(tag):
+            rounds += measure(tag, arguments.faults, arguments.rounds, arguments.seed)
         path.write_text(json.dumps({"machine": machine(), "rounds": rounds}, indent=2) + "\n")
     print(f"\n{table(rounds)}\n\nResults saved to {path}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.peers.contender import NETMASK_BITS, address_owner, processes_named
+from benchmarks.support.failures import Failures
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
 from tests.lab.cluster import Cluster
@@ -162,7 +163,7 @@ def measure(name: str, phases: Sequence[float]) -> str:
     return f"| {name} | {' | '.join(cells)} | {os.getloadavg()[0]:.1f} |"
 
 
-def main() -> None:
+def main() -> int:
     """Run the benchmark and print a Markdown table."""
     parser = argparse.ArgumentParser(description="Compare the outage after HAProxy is killed with keepalived's.")
     parser.add_argument("--rounds", type=int, default=12)
@@ -174,9 +175,12 @@ def main() -> None:
     # A kill during a check would count for one contender and not for another.
     phases = [rng.uniform(0.03, 0.97) for _ in range(arguments.rounds)]
     print("| Contender | Outage, s | Takeover, s | Load average |\n|---|---|---|---|")
+    failures = Failures()
     for name in CONTENDERS:
-        print(measure(name, phases), flush=True)
+        with failures.contained(name):
+            print(measure(name, phases), flush=True)
+    return failures.exit_code
 
 
 if __name__ == "__main__":
-    main()
+    raise SystemExit(main())

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.planning.placement import NODES, NOW_MS, RESOURCES, cluster, without_node
+from benchmarks.support.failures import Failures
 from benchmarks.support.machine import machine
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config
@@ -153,14 +154,17 @@ def main() -> int:
     arguments = parser.parse_args()
     if shutil.which("crm_simulate") is None:
         print("crm_simulate: skipped, since it is not installed (Debian: pacemaker-cli-utils)")
-    found = list(measure(REPEATS))
+    found: list[dict[str, Any]] = []
+    failures = Failures()
+    with failures.contained("planning"):
+        found += measure(REPEATS)
     for row in found:
         print(f"{row['contender']:<14} {row['situation']:<16} {row['median_ms']:>9} ms   at most {row['max_ms']} ms")
     path = arguments.output or RESULTS / f"planning-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "resources": RESOURCES, "nodes": NODES, "plans": found}) + "\n")
     print(f"\nResults saved to {path}")
-    return 0
+    return failures.exit_code
 
 
 if __name__ == "__main__":
