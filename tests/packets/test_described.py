@@ -20,6 +20,7 @@ import yaml
 
 from clussvc.nlb.packets.filter_table import FilterTable, FrameVerdict, Reason, RuleBuckets
 from clussvc.system.packet_filter.binding import XdpFilter
+from tests.adapters.resources.types.nlb.conftest import can_test_run
 from tests.packets.described import answer_of, frame_of
 from tests.packets.native_filter import NativeFilter
 from tests.packets.reference_filter import Flows, decide
@@ -101,7 +102,7 @@ def test_kernel_decides_as_described(path: Path, kernel_filter: XdpFilter) -> No
             kernel_filter.load(table_of({**given, **value}))
         elif word == "wait_ms":
             break
-        elif len(frame_of(word)) >= 14:
+        elif can_test_run(kernel_filter, frame_of(word)):
             through, _, _ = kernel_filter.test_run(frame_of(word))
             verdict, _, reason = value.partition(";")[0].partition(" ")
             counted[Reason(reason)] += 1

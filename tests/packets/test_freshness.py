@@ -25,8 +25,12 @@ def defined(name: str, text: str) -> str:
 def test_the_program_was_made_from_these_sources() -> None:
     """Compares the digest of the sources, so it needs no clang. If it fails, run script/build-filter."""
     names = re.findall(r'"(nlb_[a-z]+\.[ch])"', (ROOT / "script/build-filter").read_text())
-    included = {FILTER / "xdp.c", ROOT / "clussvc/system/native/siphash.h", *(FILTER / "core" / name for name in names)}
-    reached = {FILTER / "xdp.c"}
+    included = {
+        FILTER / "hooks.c",
+        ROOT / "clussvc/system/native/siphash.h",
+        *(FILTER / "core" / name for name in names),
+    }
+    reached = {FILTER / "hooks.c"}
     for _ in range(5):
         for path in tuple(reached):
             for name in re.findall(r'#include "([^"]+)"', path.read_text()):
@@ -34,7 +38,11 @@ def test_the_program_was_made_from_these_sources() -> None:
                     each for each in (FILTER / "core" / name, ROOT / "clussvc/system/native" / name) if each.exists()
                 }
     assert reached == included, "script/build-filter must name every file that is included"
-    in_order = [FILTER / "xdp.c", *(FILTER / "core" / name for name in names), ROOT / "clussvc/system/native/siphash.h"]
+    in_order = [
+        FILTER / "hooks.c",
+        *(FILTER / "core" / name for name in names),
+        ROOT / "clussvc/system/native/siphash.h",
+    ]
     digest = hashlib.sha256(b"".join(path.read_bytes() for path in in_order)).hexdigest()
 
     assert digest == defined("NLB_PROGRAM_SOURCES", HEADER.read_text()), "run script/build-filter"

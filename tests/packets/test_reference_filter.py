@@ -13,6 +13,7 @@ import pytest
 
 from clussvc.nlb.packets.filter_table import FlowTimes, FrameDecision, FrameVerdict, Reason
 from clussvc.system.packet_filter.binding import XdpFilter
+from tests.adapters.resources.types.nlb.conftest import can_test_run
 from tests.packets.native_filter import NativeFilter
 from tests.packets.random_frames import Frames, random_table
 from tests.packets.reference_filter import Flows, decide, siphash13
@@ -70,7 +71,7 @@ def test_batches_decide_like_single_calls() -> None:
 
 
 def test_kernel_decides_like_the_reference_filter(kernel_filter: XdpFilter) -> None:
-    """Compares verdict, MAC address and counters. Test runs cannot advance time or take frames under 14 bytes."""
+    """Compares verdict, MAC address and counters. Test runs cannot advance time or take the shortest frames."""
     decided = 0
     for seed in range(1000, 1040):
         chance = random.Random(seed)
@@ -84,7 +85,7 @@ def test_kernel_decides_like_the_reference_filter(kernel_filter: XdpFilter) -> N
         frames = Frames(chance)
         for number in range(FRAMES):
             frame = frames.next()
-            if len(frame) < 14:
+            if not can_test_run(kernel_filter, frame):
                 continue
             expected = decide(table, flows, frame, 0)
             wanted[expected.reason] += 1

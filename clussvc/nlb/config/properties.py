@@ -45,18 +45,14 @@ RESTART_PROPERTIES: Final = (*AGREED_PROPERTIES, "FilterMode", "Interface", "Hos
 
 @unique
 class FilterMode(Enum):
-    """The XDP attach mode of the packet filter."""
+    """Where the kernel runs the packet filter."""
 
     AUTO = "auto"
-    """Always the generic mode, which has been tested on all kinds of interfaces. Native mode is never chosen
-    automatically, because a driver may accept the filter and then mishandle the frames.
-    """
+    """The fastest hook that is known to work on the interface: usually tc ingress, or generic XDP before Linux 6.6."""
     GENERIC = "generic"
-    """The filter runs in the kernel's network stack. Every interface supports this mode."""
+    """Generic XDP, which every interface supports, at the cost of copying most frames."""
     NATIVE = "native"
-    """The filter runs in the interface's driver, which is faster. If the driver does not support that, the resource
-    does not come online.
-    """
+    """XDP in the interface's driver. If the driver does not support that, the resource does not come online."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,7 +98,7 @@ class NlbProperties:
     @property
     def restart_settings(self) -> tuple[object, ...]:
         """The effective values of ``RESTART_PROPERTIES``, except for the interface, which depends on the node."""
-        return *self.agreed_settings, self.filter_mode is FilterMode.NATIVE
+        return *self.agreed_settings, self.filter_mode
 
 
 def with_profile(values: Mapping[str, PropertyValue], profile: str) -> Mapping[str, PropertyValue]:

@@ -1,7 +1,7 @@
 /*
- * Loader for the kernel filter: creates the BPF maps, loads the program of program.h, and attaches it to an interface.
+ * Loader for the kernel filter: creates the BPF maps, loads a program of program.h, and attaches it to an interface.
  *
- * It calls the bpf system call directly. XDP links need Linux 5.9, and the coarse clock 5.11.
+ * It calls the bpf system call directly. XDP links need Linux 5.9, the coarse clock 5.11, and tc links (tcx) 6.6.
  *
  * A table is replaced by putting a new map into the map of maps, so every packet sees either the whole old table or the
  * whole new one. The call returns when no processor uses the old table any more. The link lives as long as its
@@ -33,6 +33,14 @@
 #define BPF_F_XDP_HAS_FRAGS (1u << 5)
 #endif
 
+#define TCX_INGRESS 46u /* BPF_TCX_INGRESS and BPF_F_BEFORE, which older headers lack. */
+#define TCX_FIRST (1u << 3)
+#define TCX_PROGRAMS_MAX 64
+#define COUNT_OF(array) (sizeof(array) / sizeof *(array))
+
+/* The values of Hook in hook.py. */
+enum nlb_hook { HOOK_TC, HOOK_GENERIC_XDP, HOOK_NATIVE_XDP, HOOK_COUNT };
+
 /* In the order of MAPS in script/build-filter. */
 enum nlb_map { MAP_TABLES, MAP_CPU, MAP_UNTIL, MAP_OPENING, MAP_OPEN, MAP_FRAGMENTS, MAP_COUNT };
 
@@ -40,7 +48,7 @@ typedef struct {
     PyObject_HEAD
     int maps[MAP_COUNT];
     int program, link, table;
-    unsigned processors;
+    unsigned hook, processors;
     struct nlb_set *sets[NLB_FLOW_TABLES]; /* Mapped from the kernel. */
     uint32_t set_counts[NLB_FLOW_TABLES];
     PyObject *loaded; /* The NlbTable whose keys hash the flows. */
@@ -141,24 +149,26 @@ possible_processors(void)
 
 /* Patch the map descriptors into the program and load it. If it is refused, `log` holds the verifier's output. */
 static int
-load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
+load_program(const int maps[MAP_COUNT], bool tc, uint32_t flags, char *log)
 {
-    size_t count = sizeof nlb_program / sizeof *nlb_program;
-    struct bpf_insn *instructions = malloc(sizeof nlb_program);
+    size_t count = tc ? COUNT_OF(nlb_tc_program) : COUNT_OF(nlb_xdp_program);
+    size_t reference_count = tc ? COUNT_OF(nlb_tc_references) : COUNT_OF(nlb_xdp_references);
+    const struct nlb_reference *references = tc ? nlb_tc_references : nlb_xdp_references;
+    struct bpf_insn *instructions = calloc(count, sizeof *instructions);
     if (instructions == NULL) {
         errno = ENOMEM;
         return -1;
     }
-    memcpy(instructions, nlb_program, sizeof nlb_program);
-    for (size_t at = 0; at < sizeof nlb_program_maps / sizeof *nlb_program_maps; at++) {
-        struct bpf_insn *instruction = &instructions[nlb_program_maps[at].at];
+    memcpy(instructions, tc ? nlb_tc_program : nlb_xdp_program, count * sizeof *instructions);
+    for (size_t at = 0; at < reference_count; at++) {
+        struct bpf_insn *instruction = &instructions[references[at].at];
         instruction->src_reg = BPF_PSEUDO_MAP_FD;
-        instruction->imm = maps[nlb_program_maps[at].map];
+        instruction->imm = maps[references[at].map];
     }
     union bpf_attr attributes;
     memset(&attributes, 0, sizeof attributes);
-    attributes.prog_type = BPF_PROG_TYPE_XDP;
-    attributes.expected_attach_type = BPF_XDP;
+    attributes.prog_type = tc ? BPF_PROG_TYPE_SCHED_CLS : BPF_PROG_TYPE_XDP;
+    attributes.expected_attach_type = tc ? 0 : BPF_XDP;
     attributes.insn_cnt = (uint32_t)count;
     attributes.insns = address_of(instructions);
     attributes.license = address_of("none");
@@ -176,19 +186,19 @@ load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
     return program;
 }
 
-/* Load the program, with multi-buffer frames enabled where supported (Linux 5.18). Headers are in the first buffer. */
+/* Load the program, for XDP with multi-buffer frames where supported (Linux 5.18). Headers are in the first buffer. */
 static int
-load_program_or_say(const int maps[MAP_COUNT])
+load_program_or_say(const int maps[MAP_COUNT], bool tc)
 {
-    int program = load_program(maps, BPF_F_XDP_HAS_FRAGS, NULL);
-    if (program < 0 && errno == EINVAL)
-        program = load_program(maps, 0, NULL);
+    int program = load_program(maps, tc, tc ? 0 : BPF_F_XDP_HAS_FRAGS, NULL);
+    if (program < 0 && errno == EINVAL && !tc)
+        program = load_program(maps, tc, 0, NULL);
     if (program >= 0)
         return program;
     char *log = calloc(1, LOG_BYTES);
     int number = errno;
     if (log != NULL && (number == EINVAL || number == EACCES || number == E2BIG)) {
-        program = load_program(maps, 0, log);
+        program = load_program(maps, tc, 0, log);
         number = errno;
         if (program < 0) {
             size_t length = strlen(log), from = length > 1500 ? length - 1500 : 0;
@@ -237,10 +247,10 @@ program_new(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 static int
 program_init(PyObject *object, PyObject *args, PyObject *kwargs)
 {
-    static char *names[] = {"open_sets", NULL};
+    static char *names[] = {"open_sets", "hook", NULL};
     Program *self = (Program *)object;
-    unsigned open_sets;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "I", names, &open_sets))
+    unsigned open_sets, hook;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "II", names, &open_sets, &hook))
         return -1;
     if (self->program >= 0) {
         PyErr_SetString(PyExc_ValueError, "the program is already loaded");
@@ -250,6 +260,11 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072");
         return -1;
     }
+    if (hook >= HOOK_COUNT) {
+        PyErr_SetString(PyExc_ValueError, "there is no such hook");
+        return -1;
+    }
+    self->hook = hook;
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
     errno = EOPNOTSUPP;
     refuse("the filter's program is for little-endian machines");
@@ -294,7 +309,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         program_close_all(self);
         return -1;
     }
-    self->program = load_program_or_say(maps);
+    self->program = load_program_or_say(maps, hook == HOOK_TC);
     if (self->program < 0) {
         program_close_all(self);
         return -1;
@@ -366,8 +381,7 @@ program_attach(PyObject *object, PyObject *args)
 {
     Program *self = (Program *)object;
     unsigned interface;
-    int native;
-    if (!PyArg_ParseTuple(args, "Ip", &interface, &native) || !is_open(self))
+    if (!PyArg_ParseTuple(args, "I", &interface) || !is_open(self))
         return NULL;
     if (self->link >= 0) {
         PyErr_SetString(PyExc_ValueError, "the program is already attached");
@@ -377,8 +391,14 @@ program_attach(PyObject *object, PyObject *args)
     memset(&attributes, 0, sizeof attributes);
     attributes.link_create.prog_fd = (uint32_t)self->program;
     attributes.link_create.target_ifindex = interface;
-    attributes.link_create.attach_type = BPF_XDP;
-    attributes.link_create.flags = native ? XDP_NATIVE : XDP_GENERIC;
+    if (self->hook == HOOK_TC) {
+        /* Run first, because a program that accepts a frame hides it from the later ones. */
+        attributes.link_create.attach_type = TCX_INGRESS;
+        attributes.link_create.flags = TCX_FIRST;
+    } else {
+        attributes.link_create.attach_type = BPF_XDP;
+        attributes.link_create.flags = self->hook == HOOK_NATIVE_XDP ? XDP_NATIVE : XDP_GENERIC;
+    }
     self->link = bpf(BPF_LINK_CREATE, &attributes);
     if (self->link < 0)
         return refuse("cannot attach the filter");
@@ -418,7 +438,34 @@ program_interface(PyObject *object, PyObject *unused)
         if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
             return refuse("cannot query the BPF link");
     }
+    /* A tc link has its index at the same place. */
     return PyLong_FromUnsignedLong(self->link < 0 ? 0 : info.xdp.ifindex);
+}
+
+static PyObject *
+program_tc_programs(PyObject *object, PyObject *args)
+{
+    (void)object;
+    unsigned interface;
+    if (!PyArg_ParseTuple(args, "I", &interface))
+        return NULL;
+    uint32_t ids[TCX_PROGRAMS_MAX] = {0};
+    union bpf_attr attributes;
+    memset(&attributes, 0, sizeof attributes);
+    attributes.query.target_fd = interface;
+    attributes.query.attach_type = TCX_INGRESS;
+    attributes.query.prog_ids = address_of(ids);
+    attributes.query.prog_cnt = TCX_PROGRAMS_MAX;
+    if (bpf(BPF_PROG_QUERY, &attributes) < 0)
+        return refuse("cannot list the tc programs");
+    PyObject *result = PyList_New(0);
+    for (uint32_t at = 0; result != NULL && at < attributes.query.prog_cnt && at < TCX_PROGRAMS_MAX; at++) {
+        PyObject *id = PyLong_FromUnsignedLong(ids[at]);
+        if (id == NULL || PyList_Append(result, id) < 0)
+            Py_CLEAR(result);
+        Py_XDECREF(id);
+    }
+    return result;
 }
 
 static PyObject *
@@ -743,7 +790,9 @@ program_ticks(PyObject *object, PyObject *unused)
 
 static PyMethodDef program_methods[] = {
     {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet sees the old one."},
-    {"attach", program_attach, METH_VARARGS, "attach(interface's index, native)"},
+    {"attach", program_attach, METH_VARARGS, "attach(interface's index)"},
+    {"tc_programs", program_tc_programs, METH_VARARGS | METH_STATIC,
+     "tc_programs(interface's index) -> ids of the programs on its tcx ingress hook, in the order in which they run."},
     {"detach", program_detach, METH_NOARGS, "detach(): harmless when not attached."},
     {"close", program_close, METH_NOARGS, "close(): detach, and free all kernel objects."},
     {"interface", program_interface, METH_NOARGS, "interface() -> index it is attached to; 0: none."},
@@ -762,12 +811,12 @@ static PyMethodDef program_methods[] = {
     {"flow", program_flow, METH_VARARGS,
      "flow(table, client, port, server, port, protocol) -> (which, state, seen_ticks) or None"},
     {"forget_flows", program_forget_flows, METH_NOARGS, "forget_flows()"},
-    {"test_run", program_test_run, METH_VARARGS, "test_run(frame, repeat=1) -> (XDP verdict, ns per run, frame)"},
+    {"test_run", program_test_run, METH_VARARGS, "test_run(frame, repeat=1) -> (the hook's verdict, ns per run, frame)"},
     {NULL, NULL, 0, NULL},
 };
 
 static PyType_Slot program_slots[] = {
-    {Py_tp_doc, "NlbProgram(*, open_sets): the filter in the kernel."},
+    {Py_tp_doc, "NlbProgram(open_sets, hook): the filter in the kernel."},
     {Py_tp_new, program_new},
     {Py_tp_init, program_init},
     {Py_tp_dealloc, program_dealloc},

@@ -1,8 +1,8 @@
-"""Python interface to the XDP (eBPF) packet filter of one interface: load a table, attach it, and query it.
+"""Python interface to the eBPF packet filter of one interface: load a table, attach it, and query it.
 
 :class:`XdpFilter` runs in the kernel and is used in this order::
 
-    filter = XdpFilter()                 # loaded into the kernel, not yet attached
+    filter = XdpFilter(hook)             # loaded into the kernel, not yet attached
     filter.load(table)                   # on every change; replaces the table atomically
     filter.attach("eth0")                # from now on it filters every frame that eth0 receives
     ...
@@ -45,6 +45,14 @@ from clussvc.system.native import NLB_REASONS, NlbFlows, NlbProgram, NlbTable
 from clussvc.system.net import rtnetlink
 from clussvc.system.net.tickle import tracks_connections
 from clussvc.system.packet_filter import netlink
+from clussvc.system.packet_filter.hook import (
+    AttachedProgram,
+    Hook,
+    attached_filters,
+    attached_programs,
+    best_hook,
+    program_name,
+)
 from clussvc.system.syscalls import boottime_ms
 
 if TYPE_CHECKING:
@@ -203,6 +211,12 @@ def _occupied(counts: Mapping[tuple[int, int], int]) -> Mapping[int, frozenset[i
     return {rule: frozenset(buckets) for rule, buckets in found.items()}
 
 
+def hook_for(index: int) -> Hook:
+    """Return the fastest hook that is known to work on an interface. Raises ClusterError(``filter-unavailable``)."""
+    with _kernel_errors("choose a hook for the packet filter"):
+        return best_hook(index)
+
+
 class XdpFilter:
     """The kernel filter of one interface. It must be used by one thread only.
 
@@ -210,14 +224,15 @@ class XdpFilter:
 
     - ``filter-unavailable``: the kernel does not support or permit the operation. The message names what is missing.
     - ``interface-covered``: an interface stacked on this one has an XDP program.
-    - ``interface-taken``: the interface has another XDP program, which the message names.
+    - ``interface-taken``: the interface has another cluster's filter, or a program that occupies the XDP hook.
     - ``filter-table-invalid``, ``interface-missing``, ``filter-closed``.
     """
 
-    def __init__(self, *, flows_max: int = FLOWS_DEFAULT) -> None:
-        """Load the program. It tracks ``flows_max`` connections (1024..1048576) and evicts the oldest."""
+    def __init__(self, hook: Hook, *, flows_max: int = FLOWS_DEFAULT) -> None:
+        """Load the hook's program. It tracks ``flows_max`` connections (1024..1048576) and evicts the oldest."""
         if not 1024 <= flows_max <= FLOWS_MAX:
             raise ClusterError("filter-unavailable", f"The filter can track 1024 to {FLOWS_MAX} connections.")
+        self.hook = hook
         self._table: FilterTable | None = None
         self._built: NlbTable | None = None
         self._counters = RuleCounters()
@@ -233,7 +248,7 @@ class XdpFilter:
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
         self._open_sets = 1 << (-(-_SLOTS_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
         with _kernel_errors("load the packet filter"):
-            self._program = NlbProgram(self._open_sets)
+            self._program = NlbProgram(self._open_sets, hook.value)
 
     def load(self, table: FilterTable, *, keep_flows: bool = False) -> None:
         """Replace the table atomically. Each frame sees either the old or the new table, and only the new one once this
@@ -269,13 +284,11 @@ class XdpFilter:
             left_ms = max(0, boot_time_ms - boottime_ms())
             self._program.keep_until(NlbProgram.ticks() + int(left_ms / self._tick_ms))
 
-    def attach(self, interface: str, *, native: bool = False) -> None:
+    def attach(self, interface: str) -> None:
         """Start filtering the frames that the interface receives. A table must be loaded.
 
-        The default is generic XDP, which every interface supports. ``native`` runs the filter in the driver, before the
-        kernel allocates a socket buffer, which is faster if the driver supports it. Native mode is refused on a veth
-        pair if MAC addresses are rewritten, whether unicast or multicast: the pair classifies a frame's destination
-        before the program runs, so TCP would discard every accepted frame.
+        Native XDP is refused on a veth pair if MAC addresses are rewritten, whether unicast or multicast: the pair
+        classifies a frame's destination before the program runs, so TCP would discard every accepted frame.
         """
         self._require_open()
         assert self._table is not None, "attached before a table was loaded"
@@ -285,7 +298,7 @@ class XdpFilter:
             raise ClusterError(
                 "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists the interfaces."
             ) from error
-        if native and self._table.own_mac is not None:
+        if self.hook is Hook.NATIVE_XDP and self._table.own_mac is not None:
             with _kernel_errors(f"query the type of {interface}"):
                 kind, _ = rtnetlink.kind_of_link(index)
             if kind == "veth":
@@ -294,11 +307,17 @@ class XdpFilter:
                     f"{interface} is a virtual Ethernet pair (veth), on which a native XDP program cannot rewrite the "
                     "MAC address, so no client would be served. Use FilterMode=generic.",
                 )
+        _refuse_other_filter(interface, index, None)
         try:
             with _kernel_errors(f"attach the packet filter to {interface}"):
-                self._program.attach(index, native)
+                self._program.attach(index)
         except ClusterError as error:
-            raise self._attach_failure_reason(interface, index, native, error) from error
+            raise self._attach_failure_reason(interface, index, error) from error
+        try:
+            _refuse_other_filter(interface, index, self.identity()[0])
+        except ClusterError:
+            self._program.detach()
+            raise
         self._interface = interface
 
     def detach(self) -> None:
@@ -448,7 +467,7 @@ class XdpFilter:
         self._require_open()
         with _kernel_errors("run the packet filter for a test"):
             verdict, duration_ns, after = self._program.test_run(frame, repeat)
-        return verdict == _XDP_PASS, duration_ns, after
+        return verdict == (_TCX_NEXT if self.hook is Hook.TC else _XDP_PASS), duration_ns, after
 
     def identity(self) -> tuple[int, str]:
         """Return the id and name of the kernel program, as ``bpftool prog`` lists them."""
@@ -490,12 +509,12 @@ class XdpFilter:
             kept.append(each.kept if each.kept is not None else frozenset(owned | held))
         return _with_kept(table, kept)
 
-    def _attach_failure_reason(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
+    def _attach_failure_reason(self, interface: str, index: int, error: ClusterError) -> ClusterError:
         """Return a more specific error for a failed attach, naming the conflicting program if there is one."""
         cause = error.__cause__
         number = cause.errno if isinstance(cause, OSError) else 0
         if number == errno.EEXIST and not netlink.xdp_programs(index) and (above := netlink.programs_above(index)):
-            names = ", ".join(f"{_name(each.program)} on {each.name}" for each in above)
+            names = ", ".join(f"{program_name(each.program)} on {each.name}" for each in above)
             return ClusterError(
                 "interface-covered",
                 f"An interface stacked on {interface} has an XDP program ({names}), so the kernel refuses one on "
@@ -504,24 +523,16 @@ class XdpFilter:
                 retryable=True,
             )
         if number in (errno.EBUSY, errno.EEXIST):
-            there = [
-                f"{name} (number {prog}, {mode})"
-                for prog, mode in netlink.xdp_programs(index)
-                for name in (_name(prog),)
-            ]
-            if ours := [each for each in there if each.startswith(f"{self.identity()[1]} ")]:
-                return ClusterError(
-                    "interface-taken",
-                    f"Another NLB cluster already uses {interface}, with the filter {ours[0]}. Add the address to that "
-                    "cluster's VirtualIPAddresses, or use another interface.",
-                )
+            if filters := attached_filters(index):
+                return _taken_by_cluster(interface, filters[0])
+            there = [str(program) for program in attached_programs(index) if program.mode != "tc"]
             return ClusterError(
                 "interface-taken",
                 f"Another XDP program is attached to {interface}: {', '.join(there) or 'name unknown'}. Stop the "
                 f"process that attached it, remove it with 'ip link set dev {interface} xdp off' (unless a process "
                 "holds it by a BPF link), or use another interface.",
             )
-        if native and number in (errno.EOPNOTSUPP, errno.EINVAL):
+        if self.hook is Hook.NATIVE_XDP and number in (errno.EOPNOTSUPP, errno.EINVAL):
             return ClusterError(
                 "filter-unavailable",
                 f"The driver of {interface} does not support native XDP with its current settings. Use "
@@ -531,6 +542,7 @@ class XdpFilter:
 
 
 _XDP_PASS: Final = 2
+_TCX_NEXT: Final = 2**32 - 1
 _CLEANUP_INTERVAL_S: Final = 10.0
 _SILENT_MS: Final = 5_000
 _SILENT_TRACKED_MS: Final = 900_000
@@ -549,11 +561,23 @@ def _with_kept(table: FilterTable, kept: Sequence[frozenset[int]]) -> FilterTabl
     return replace(table, rule_buckets=tuple(completed[:-1]), default=completed[-1])
 
 
-def _name(program: int) -> str:
-    try:
-        return NlbProgram.identity_of(program)[1] or "unnamed"
-    except OSError:
-        return "already unloaded"
+def _refuse_other_filter(interface: str, index: int, own_id: int | None) -> None:
+    """Raise ClusterError if another cluster filters the interface, which the kernel itself allows on the tc hook.
+
+    Of two filters that were attached at the same moment, the one that runs last stays.
+    """
+    with _kernel_errors(f"list the programs of {interface}"):
+        filters = attached_filters(index)
+    if filters and filters[-1].id != own_id:
+        raise _taken_by_cluster(interface, filters[-1])
+
+
+def _taken_by_cluster(interface: str, program: AttachedProgram) -> ClusterError:
+    return ClusterError(
+        "interface-taken",
+        f"Another NLB cluster already uses {interface}, with the filter {program}. Add the address to that "
+        "cluster's VirtualIPAddresses, or use another interface.",
+    )
 
 
 class _kernel_errors:

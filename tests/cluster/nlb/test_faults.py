@@ -30,6 +30,10 @@ DROP_HEARTBEATS: Final = (
 )
 DROP_CLIENTS: Final = f"add rule bridge lossy pass ip daddr {VIP} drop"
 CLIENTS: Final = 60
+LIST_FILTERS: Final = (
+    "import socket; from clussvc.system.packet_filter.hook import attached_filters;"
+    " print(attached_filters(socket.if_nametoindex('eth0')))"
+)
 COUNT_ANSWERS: Final = f"""
 import json, select, socket, sys
 clients = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(30)]
@@ -252,4 +256,5 @@ def test_deleting_the_farm_needs_a_confirmation_and_leaves_nothing(farm: Farm) -
     assert "There is no load-balanced cluster" in farm.nlb("health")
     for node in farm.lab.nodes:
         shown = node.run("ip", "address").stdout
-        assert "eth0" in shown and VIP not in shown and "xdp" not in shown, shown
+        assert "eth0" in shown and VIP not in shown, shown
+        assert "[]" == node.run(sys.executable, "-c", LIST_FILTERS).stdout.strip()

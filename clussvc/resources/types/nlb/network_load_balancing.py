@@ -190,7 +190,7 @@ class NetworkLoadBalancing(ResourceType):
                 name="FilterMode",
                 kind="S",
                 default="auto",
-                doc="auto, generic or native: whether the kernel or the interface's driver runs the packet filter.",
+                doc="Where the packet filter runs: auto (usually tc ingress), or generic or native XDP.",
             ),
             PropertyInfo(
                 name="DrainSeconds",

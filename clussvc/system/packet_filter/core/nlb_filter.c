@@ -1,4 +1,4 @@
-/* See nlb_filter.h. Included by the files that provide flow tables: xdp.c (kernel) and native.c (extension). */
+/* See nlb_filter.h. Included by the files that provide flow tables: hooks.c (kernel) and native.c (extension). */
 
 #include "nlb_filter.h"
 
@@ -204,7 +204,7 @@ nlb_parse_icmp(const struct nlb_table *table, const uint8_t *frame, uint32_t at,
                struct nlb_address source, struct nlb_address destination, struct nlb_packet *packet)
 {
     const uint8_t *icmp = nlb_at(frame, at, 8, end);
-    if (icmp == NULL) {
+    if (NLB_RARE(icmp == NULL)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
@@ -244,22 +244,22 @@ nlb_parse_transport(const struct nlb_table *table, const uint8_t *frame, uint32_
     int icmp = protocol == ((packet->flags & NLB_PACKET_IPV6) ? NLB_IP_ICMPV6 : NLB_IP_ICMP);
     int known = icmp || protocol == NLB_IP_TCP || protocol == NLB_IP_UDP || protocol == NLB_IP_GRE ||
                 protocol == NLB_IP_ESP || protocol == NLB_IP_AH;
-    if (!known) {
+    if (NLB_RARE(!known)) {
         packet->kind = NLB_KIND_OTHER;
         packet->key.protocol = protocol;
         return;
     }
-    if (at + bytes > limit) {
+    if (NLB_RARE(at + bytes > limit)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
-    if (icmp) {
+    if (NLB_RARE(icmp)) {
         nlb_parse_icmp(table, frame, at, limit, end, source, destination, packet);
         return;
     }
     if (protocol == NLB_IP_TCP) {
         const uint8_t *tcp = nlb_at(frame, at, 20, end);
-        if (tcp == NULL || tcp[12] >> 4 < 5) {
+        if (NLB_RARE(tcp == NULL || tcp[12] >> 4 < 5)) {
             nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
             return;
         }
@@ -275,14 +275,14 @@ nlb_parse_transport(const struct nlb_table *table, const uint8_t *frame, uint32_
             packet->flags |= NLB_PACKET_RST;
     } else if (protocol == NLB_IP_UDP) {
         const uint8_t *udp = nlb_at(frame, at, 8, end);
-        if (udp == NULL) {
+        if (NLB_RARE(udp == NULL)) {
             nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
             return;
         }
         nlb_set_ports(table, packet, NLB_BE16(NLB_LOAD16(udp)), NLB_BE16(NLB_LOAD16(udp + 2)));
-        if (nlb_is_ike(packet) && nlb_opens_ike(frame, at + 8, limit, end, packet->key.server_port))
+        if (NLB_RARE(nlb_is_ike(packet)) && nlb_opens_ike(frame, at + 8, limit, end, packet->key.server_port))
             packet->flags |= NLB_PACKET_OPENS;
-    } else if (nlb_at(frame, at, bytes, end) == NULL) {
+    } else if (NLB_RARE(nlb_at(frame, at, bytes, end) == NULL)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
@@ -290,10 +290,11 @@ nlb_parse_transport(const struct nlb_table *table, const uint8_t *frame, uint32_
 }
 
 NLB_CODE void
-nlb_parse_ipv4(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, struct nlb_packet *packet)
+nlb_parse_ipv4(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, int oversized,
+               struct nlb_packet *packet)
 {
     const uint8_t *ip = nlb_at(frame, NLB_ETHERNET_BYTES, NLB_IPV4_BYTES, end);
-    if (ip == NULL || ip[0] >> 4 != 4) {
+    if (NLB_RARE(ip == NULL || ip[0] >> 4 != 4)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
@@ -304,19 +305,21 @@ nlb_parse_ipv4(const struct nlb_table *table, const uint8_t *frame, const uint8_
     struct nlb_address source = {0, NLB_IPV4_LOW(NLB_LOAD32(ip + 12))}, destination = {0, NLB_IPV4_LOW(target)};
     if (!nlb_is_shared(table, destination, ip[16] >= 224, packet))
         return;
-    if (table->state != NLB_RUNNING) {
+    if (NLB_RARE(table->state != NLB_RUNNING)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_STOPPED);
         return;
     }
+    if (total == 0 && oversized)
+        total = 0xffff;
     uint32_t header = (first & 15) * 4u;
-    if (header < NLB_IPV4_BYTES || total < header || nlb_at(frame, NLB_ETHERNET_BYTES, header, end) == NULL) {
+    if (NLB_RARE(header < NLB_IPV4_BYTES || total < header || nlb_at(frame, NLB_ETHERNET_BYTES, header, end) == NULL)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
     nlb_set_ends(table, packet, source, destination);
     packet->fragment_id = identification;
     packet->fragment_protocol = protocol;
-    if (fragment & 0x1fff) {
+    if (NLB_RARE(fragment & 0x1fff)) {
         packet->kind = NLB_KIND_FRAGMENT;
         return;
     }
@@ -327,11 +330,12 @@ nlb_parse_ipv4(const struct nlb_table *table, const uint8_t *frame, const uint8_
 }
 
 NLB_CODE void
-nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, struct nlb_packet *packet)
+nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, int oversized,
+               struct nlb_packet *packet)
 {
     const uint8_t *ip = nlb_at(frame, NLB_ETHERNET_BYTES, NLB_IPV6_BYTES, end);
     packet->flags |= NLB_PACKET_IPV6;
-    if (ip == NULL || ip[0] >> 4 != 6) {
+    if (NLB_RARE(ip == NULL || ip[0] >> 4 != 6)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
@@ -346,24 +350,24 @@ nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_
     }
     if (!nlb_is_shared(table, destination, ip[24] == 0xff, packet))
         return;
-    if (table->state != NLB_RUNNING) {
+    if (NLB_RARE(table->state != NLB_RUNNING)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_STOPPED);
         return;
     }
     nlb_set_ends(table, packet, source, destination);
-    if (limit == at && next == 0)
+    if (limit == at && (next == 0 || oversized))
         limit = 0xffff; /* A jumbogram has its length in an option. */
     int walking = 1;
     NLB_UNROLL
     for (int number = 0; number <= NLB_HEADERS_MAX; number++) {
         if (!walking || (next != 0 && next != 43 && next != 44 && next != 60))
             break;
-        if (number == NLB_HEADERS_MAX) {
+        if (NLB_RARE(number == NLB_HEADERS_MAX)) {
             nlb_settle(packet, NLB_DROP, NLB_REASON_TOO_MANY_HEADERS);
             return;
         }
         const uint8_t *header = nlb_at(frame, at, 8, end);
-        if (header == NULL || at + 8 > limit) {
+        if (NLB_RARE(header == NULL || at + 8 > limit)) {
             nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
             return;
         }
@@ -387,11 +391,12 @@ nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_
 
 /* Parse a frame, and settle it if no rule lookup is needed. */
 NLB_CODE void
-nlb_parse(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, struct nlb_packet *packet)
+nlb_parse(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, int oversized,
+          struct nlb_packet *packet)
 {
     __builtin_memset(packet, 0, sizeof *packet);
     const uint8_t *ethernet = nlb_at(frame, 0, NLB_ETHERNET_BYTES, end);
-    if (ethernet == NULL) {
+    if (NLB_RARE(ethernet == NULL)) {
         nlb_settle(packet, NLB_DROP, NLB_REASON_MALFORMED);
         return;
     }
@@ -400,9 +405,9 @@ nlb_parse(const struct nlb_table *table, const uint8_t *frame, const uint8_t *en
         packet->flags |= NLB_PACKET_TO_CLUSTER;
     uint16_t type = NLB_BE16(NLB_LOAD16(ethernet + 12));
     if (type == 0x0800)
-        nlb_parse_ipv4(table, frame, end, packet);
+        nlb_parse_ipv4(table, frame, end, oversized, packet);
     else if (type == 0x86dd)
-        nlb_parse_ipv6(table, frame, end, packet);
+        nlb_parse_ipv6(table, frame, end, oversized, packet);
     else
         nlb_settle(packet, NLB_PASS, NLB_REASON_NOT_IP);
 }
@@ -420,6 +425,8 @@ nlb_find_rule(const struct nlb_table *table, uint32_t list, uint32_t protocol, u
     if (which >= NLB_LISTS * 2)
         return NLB_SLOT_DEFAULT;
     const struct nlb_ranges *ranges = &table->ranges[which];
+    if (port < ranges->first[1]) /* Most lists have one range, and need no search. */
+        return ranges->first[0] <= port && port <= ranges->last[0] ? ranges->slot[0] : NLB_SLOT_DEFAULT;
     const uint32_t *eighths = ranges->eighth;
     uint32_t at = NLB_BEGUN(eighths, 1) + NLB_BEGUN(eighths, 2) + NLB_BEGUN(eighths, 3) + NLB_BEGUN(eighths, 4) +
                   NLB_BEGUN(eighths, 5) + NLB_BEGUN(eighths, 6) + NLB_BEGUN(eighths, 7);
@@ -541,7 +548,7 @@ nlb_judge(const struct nlb_table *table, const struct nlb_packet *packet, uint8_
 {
     const struct nlb_rule *rule = &table->rules[decision->slot < NLB_SLOTS ? decision->slot : NLB_SLOT_DEFAULT];
     int opens = packet->flags & NLB_PACKET_OPENS, answers = packet->flags & NLB_PACKET_ANSWERS;
-    if (rule->flags & NLB_RULE_CUT) {
+    if (NLB_RARE(rule->flags & NLB_RULE_CUT)) {
         nlb_give(decision, NLB_DROP, NLB_REASON_RULE_CUT);
         decision->note = known != NLB_UNKNOWN ? NLB_NOTE_FORGET : NLB_NOTE_NOTHING;
         return;
@@ -724,7 +731,7 @@ nlb_take_note(const struct nlb_table *table, struct nlb_flows *flows, struct nlb
     uint8_t note = work->decision.note;
     if (note == NLB_NOTE_NOTHING)
         return;
-    if (note == NLB_NOTE_FORGET) {
+    if (NLB_RARE(note == NLB_NOTE_FORGET)) {
         nlb_forget(flows, &work->packet.key, &work->name);
         return;
     }
@@ -756,7 +763,7 @@ nlb_take_second_note(const struct nlb_table *table, struct nlb_flows *flows, str
     int fragment = (packet->flags & NLB_PACKET_FIRST_FRAGMENT) && packet->kind != NLB_KIND_QUOTED;
     int tunnel = packet->kind == NLB_KIND_TCP && (packet->flags & NLB_PACKET_OPENS) &&
                  packet->rule_port == NLB_PORT_PPTP;
-    if (!fragment && !tunnel)
+    if (!NLB_RARE(fragment || tunnel))
         return;
     int accepted = work->decision.verdict == NLB_ACCEPT;
     struct nlb_flow flow = {nlb_now(flows), NLB_OPEN};
@@ -821,18 +828,20 @@ nlb_decide_whole(const struct nlb_table *table, struct nlb_flows *flows, struct 
 /*
  * Decide a frame, and leave the decision in `work`. `flows` may have lost entries: an evicted flow is decided by its
  * bucket, which is wrong only for a connection whose bucket has moved.
+ *
+ * `oversized` means that the kernel has merged segments into more than 64 KiB (BIG TCP), whose IP header has length 0.
  */
 NLB_CODE void
-nlb_decide(const struct nlb_table *table, struct nlb_flows *flows, const uint8_t *frame, const uint8_t *end,
-           struct nlb_work *work)
+nlb_decide_merged(const struct nlb_table *table, struct nlb_flows *flows, const uint8_t *frame, const uint8_t *end,
+                  int oversized, struct nlb_work *work)
 {
     __builtin_memset(&work->decision, 0, sizeof work->decision);
     work->decision.slot = NLB_SLOT_NONE;
-    nlb_parse(table, frame, end, &work->packet);
+    nlb_parse(table, frame, end, oversized, &work->packet);
     NLB_MEET();
     if (work->packet.kind == NLB_KIND_SETTLED)
         nlb_give(&work->decision, work->packet.verdict, work->packet.reason);
-    else if (work->packet.kind == NLB_KIND_FRAGMENT)
+    else if (NLB_RARE(work->packet.kind == NLB_KIND_FRAGMENT))
         nlb_decide_fragment(table, flows, work);
     else
         nlb_decide_whole(table, flows, work);
@@ -840,3 +849,13 @@ nlb_decide(const struct nlb_table *table, struct nlb_flows *flows, const uint8_t
     work->decision.rewrite = work->decision.verdict == NLB_ACCEPT && (table->flags & NLB_FLAG_REWRITE) &&
                              (work->packet.flags & NLB_PACKET_TO_CLUSTER);
 }
+
+#ifndef NLB_BPF
+/* Decide a frame as it is on the wire. */
+NLB_CODE void
+nlb_decide(const struct nlb_table *table, struct nlb_flows *flows, const uint8_t *frame, const uint8_t *end,
+           struct nlb_work *work)
+{
+    nlb_decide_merged(table, flows, frame, end, 0, work);
+}
+#endif

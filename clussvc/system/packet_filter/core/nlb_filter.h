@@ -15,8 +15,8 @@
  *   7. While another host still has connections in a bucket, the new owner accepts only opening packets and
  *      connections that it tracks.
  *
- * The same source is compiled into the extension and, by clang with -DNLB_BPF, into a program for the kernel's XDP
- * hook. It never allocates, blocks or reads a clock. The including file provides the flow tables and the time:
+ * The same source is compiled into the extension and, by clang with -DNLB_BPF, into programs for the kernel's
+ * hooks. It never allocates, blocks or reads a clock. The including file provides the flow tables and the time:
  *
  *     nlb_flow_find, nlb_flow_put, nlb_flow_forget, nlb_now
  *
@@ -80,6 +80,9 @@ nlb_load64(const uint8_t *at)
 #define NLB_BOUND(value, mask) ((value) & (mask))
 #define NLB_ADDEND(value) (value)
 #endif
+
+/* Keeps the code for ordinary TCP and UDP packets together, so that it takes fewer cache lines and jumps. */
+#define NLB_RARE(condition) __builtin_expect(!!(condition), 0)
 
 #if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
 #define NLB_BE16(value) __builtin_bswap16(value)

@@ -4,6 +4,8 @@ The kernel refuses to attach an XDP program below an interface that has one, but
 clusters can come online in any order, the upper host steps aside briefly: it detaches its filter, this host attaches,
 and the upper host reattaches when the connection that carried the request closes. The upper host takes no traffic
 meanwhile, because without the filter, frames for its cluster's MAC address are not accepted.
+
+A filter on the tc hook needs none of this.
 """
 
 from __future__ import annotations
@@ -21,10 +23,10 @@ DETACH_MS_MAX = 1_000
 """Longest time for which a host stays detached, in case the requesting host stalls."""
 
 
-def attach(packets: XdpFilter, link: Link, *, native: bool, directory: Path, resource: ResourceId) -> None:
+def attach(packets: XdpFilter, link: Link, *, directory: Path, resource: ResourceId) -> None:
     """Attach the filter, asking the other hosts on this node to step aside if necessary. Raises ClusterError."""
     try:
-        packets.attach(link.name, native=native)
+        packets.attach(link.name)
         return
     except ClusterError as error:
         if error.code != "interface-covered":
@@ -34,4 +36,4 @@ def attach(packets: XdpFilter, link: Link, *, native: bool, directory: Path, res
             stack.callback(host.close)
             with contextlib.suppress(ClusterError):
                 host.request({"ask": "step_aside", "below": link.index})
-        packets.attach(link.name, native=native)
+        packets.attach(link.name)

@@ -18,7 +18,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.nlb import host_warnings
 from clussvc.nlb.config.parameters import HostState
-from clussvc.nlb.config.properties import PLANNED_DRAIN_S, RESTART_PROPERTIES, FilterMode
+from clussvc.nlb.config.properties import PLANNED_DRAIN_S, RESTART_PROPERTIES
 from clussvc.nlb.control import HostAdminState, RuleAdminState
 from clussvc.nlb.packets.filter_table import SEED_BYTES, FilterTable
 from clussvc.nlb.packets.synthetic_frames import parse_query
@@ -139,9 +139,9 @@ class NlbHost:
             cluster=config.cluster, host=config.host, host_code=_host_code(link), boot=boot, quorum=True
         )
         seed = bytes.fromhex(str(facts["seed"]))[:SEED_BYTES]
-        native = config.properties.filter_mode is FilterMode.NATIVE
+        mode = config.properties.filter_mode
         with contextlib.ExitStack() as undo:
-            self._filter = HostFilter(link, seed, native=native, directory=directory, resource=resource)
+            self._filter = HostFilter(link, seed, mode=mode, directory=directory, resource=resource)
             undo.callback(self._filter.xdp.close)
             self._load_table(None)
             self._filter.attach()

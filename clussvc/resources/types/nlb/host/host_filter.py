@@ -1,4 +1,4 @@
-"""The XDP packet filter of a running NLB host: attaching it, building its tables, and polling its counters."""
+"""The packet filter of a running NLB host: attaching it, building its tables, and polling its counters."""
 
 from __future__ import annotations
 
@@ -8,16 +8,19 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.nlb.bucket_map import NOBODY
+from clussvc.nlb.config.properties import FilterMode
 from clussvc.nlb.packets.filter_table import ADDRESSES_MAX, DEFAULT_RULE, FilterTable, FlowTimes, Reason, RuleBuckets
 from clussvc.nlb.protocol.messages import ConnectionsReported, OwnershipTable, RuleState, SlotTable
 from clussvc.resources.types.nlb.host.attach import DETACH_MS_MAX, attach
 from clussvc.resources.types.nlb.host.facts import HostConfig
 from clussvc.resources.types.nlb.host.timers import NEVER_MS
 from clussvc.system.net.rtnetlink import Link
-from clussvc.system.packet_filter.binding import XdpFilter
+from clussvc.system.packet_filter.binding import XdpFilter, hook_for
+from clussvc.system.packet_filter.hook import Hook
 from clussvc.system.packet_filter.netlink import programs_above
 from clussvc.system.syscalls import boottime_ms
 
+_CHOSEN_HOOKS: Final = {FilterMode.GENERIC: Hook.GENERIC_XDP, FilterMode.NATIVE: Hook.NATIVE_XDP}
 _ACCEPTING: Final = frozenset(
     {
         Reason.BUCKET_OWNER,
@@ -37,11 +40,10 @@ _DROPPING: Final = frozenset(Reason) - _ACCEPTING - _NOT_CLIENT_TRAFFIC
 class HostFilter:
     """The kernel filter on the host's interface."""
 
-    def __init__(self, link: Link, seed: bytes, *, native: bool, directory: Path, resource: ResourceId) -> None:
+    def __init__(self, link: Link, seed: bytes, *, mode: FilterMode, directory: Path, resource: ResourceId) -> None:
         """Load the program into the kernel, without attaching it. Raises ClusterError."""
         self._link = link
         self._seed = seed
-        self._native = native
         self._directory = directory
         self._resource = resource
         self.reattach_ms = NEVER_MS
@@ -55,11 +57,11 @@ class HostFilter:
         self._other_frames = 0
         self.open_connections = 0
         """The number of connections at the last count."""
-        self.xdp = XdpFilter()
+        self.xdp = XdpFilter(_CHOSEN_HOOKS.get(mode) or hook_for(link.index))
 
     def attach(self) -> None:
         """Attach the filter to the interface. Raises ClusterError."""
-        attach(self.xdp, self._link, native=self._native, directory=self._directory, resource=self._resource)
+        attach(self.xdp, self._link, directory=self._directory, resource=self._resource)
 
     def step_aside(self, below: int) -> bool:
         """Detach the filter if its interface is stacked on the interface with index ``below`` (see :mod:`.attach`).

@@ -1,7 +1,7 @@
 """ARP and IPv6 neighbour discovery responder for the virtual addresses, on a packet socket.
 
-A classic BPF filter drops all other frames in the kernel, before this process wakes up. The replies are built by
-:mod:`clussvc.nlb.packets.neighbour`.
+A socket for all protocols costs time for every frame of the interface, so it is used only for IPv6 addresses. A classic
+BPF filter then drops all other frames in the kernel. The replies are built by :mod:`clussvc.nlb.packets.neighbour`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.neighbour import announcement, build_reply
 from clussvc.system.net.rtnetlink import Link
 
-_ETH_P_ALL: Final = 3
+_ETH_P_ALL, _ETH_P_ARP = 3, 0x0806
+_SOL_PACKET, _PACKET_IGNORE_OUTGOING = 263, 23
 _SO_ATTACH_FILTER: Final = 26
 _FRAME_BYTES_MAX: Final = 256
 """Number of bytes read from a frame. Longer frames are truncated, but every request is shorter than this."""
@@ -55,7 +56,10 @@ class ArpResponder:
             # The structure holds a pointer, so it uses native alignment.
             packed = struct.pack("@HP", len(_FILTER), ctypes.addressof(buffer))
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, packed)
-            self._socket.bind((link.name, _ETH_P_ALL))
+            # Otherwise the kernel clones every outgoing frame before it runs the filter.
+            self._socket.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
+            has_ipv6 = any(vip.version == 6 for vip in vips)
+            self._socket.bind((link.name, _ETH_P_ALL if has_ipv6 else _ETH_P_ARP))
             self._socket.setblocking(False)
         except BaseException:
             self._socket.close()
@@ -69,11 +73,9 @@ class ArpResponder:
         """Answer or discard a bounded number of pending requests. The rest are left for the next call."""
         for _ in range(_FRAMES_AT_ONCE):
             try:
-                frame, where = self._socket.recvfrom(_FRAME_BYTES_MAX)
+                frame = self._socket.recv(_FRAME_BYTES_MAX)
             except BlockingIOError, OSError:
                 return
-            if where[2] == socket.PACKET_OUTGOING:
-                continue
             self.has_received = True
             reply = build_reply(frame, self._vips, self._cluster_mac, self._own_mac) if answer else None
             if reply is not None:

@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import Self
 
 from clussvc.system.net import arp
+from clussvc.system.packet_filter.hook import attached_filters
 from tests.adapters.consensus.devices.tgt_target import NamespaceThread
 
 HERE_MAC = "52:54:00:00:00:01"
@@ -58,6 +59,11 @@ class Cable:
             subprocess.run, ["ip", *words], check=True, capture_output=True, text=True, timeout=20
         )
         return str(done.stdout)
+
+    def filter_modes(self, interface: str = "eth0") -> list[str]:
+        """Return where the packet filters of one of the host's interfaces run, such as ``tc``."""
+        index = self.here.call(socket.if_nametoindex, interface)
+        return [program.mode for program in self.here.call(attached_filters, index)]
 
 
 class SnoopingCable(Cable):
@@ -137,7 +143,7 @@ class TapCable(Cable):
     """
 
     def lay(self) -> None:
-        self._ends = [end.call(_open_tap) for end in (self.here, self.there)]
+        self._ends = [end.call(open_tap) for end in (self.here, self.there)]
         self._stop, self._stopped = os.pipe()
         self.ip("link", "set", "eth0", "address", HERE_MAC)
         self.ip("link", "set", "eth0", "address", THERE_MAC, on=self.there)
@@ -169,9 +175,9 @@ class TapCable(Cable):
         super().__exit__(kind, error, trace)
 
 
-def _open_tap() -> int:
-    """Create the TAP interface eth0, and return its descriptor."""
-    end = os.open("/dev/net/tun", os.O_RDWR | os.O_CLOEXEC)
+def open_tap(flags: int = 0) -> int:
+    """Create the TAP interface eth0, and return its descriptor. Only a non-blocking one takes the driver's XDP path."""
+    end = os.open("/dev/net/tun", os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK)
     set_interface, tap, no_information = 0x400454CA, 0x0002, 0x1000
-    fcntl.ioctl(end, set_interface, struct.pack("16sH14x", b"eth0", tap | no_information))
+    fcntl.ioctl(end, set_interface, struct.pack("16sH14x", b"eth0", tap | no_information | flags))
     return end

@@ -40,7 +40,7 @@ class FakeFilter:
         self._require_open()
         self._until_ms = boot_time_ms
 
-    def attach(self, interface: str, *, native: bool = False) -> None:
+    def attach(self, interface: str) -> None:
         self._require_open()
         assert self._core is not None, "attached before a table was loaded"
         if interface not in self.interfaces:

@@ -12,7 +12,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.nlb.packets.filter_table import FrameVerdict, Reason, RuleBuckets
 from clussvc.nlb.packets.rule_counters import Packets
 from clussvc.system.packet_filter.binding import XdpFilter
-from tests.adapters.resources.types.nlb.conftest import Wire
+from clussvc.system.packet_filter.hook import Hook
+from tests.adapters.resources.types.nlb.conftest import Wire, loaded_filter
 from tests.adapters.resources.types.nlb.fake import FakeFilter
 from tests.packets.frames import ACK, FIN, RST, Packet
 from tests.packets.tables import all_to, table
@@ -21,15 +22,15 @@ Subject = tuple[XdpFilter | FakeFilter, Callable[[bytes], bool], str]
 """The filter, a function that passes a frame to it, and an existing interface."""
 
 
-@pytest.fixture(params=["kernel", "fake"])
+@pytest.fixture(params=[Hook.TC, Hook.GENERIC_XDP, "fake"])
 def subject(request: pytest.FixtureRequest) -> Iterator[Subject]:
     if request.param == "fake":
         fake = FakeFilter({"inside"})
         yield fake, fake.receive, "inside"
         return
-    real: XdpFilter = request.getfixturevalue("kernel_filter")
-    wire: Wire = request.getfixturevalue("wire")
-    yield real, lambda frame: real.test_run(frame)[0], wire.inside
+    with loaded_filter(request.param) as real:
+        wire: Wire = request.getfixturevalue("wire")
+        yield real, lambda frame: real.test_run(frame)[0], wire.inside
 
 
 def test_attach_and_detach_can_be_repeated(subject: Subject) -> None:

@@ -28,6 +28,7 @@ from clussvc.resources.types.nlb.nic import interface as nic
 from clussvc.resources.types.nlb.nic import sysctl
 from clussvc.system.net.rtnetlink import links
 from tests.adapters.resources.types.nlb.cable import THERE_MAC, Cable, SnoopingCable, TapCable
+from tests.adapters.resources.types.nlb.conftest import HAS_TC_HOOK
 from tests.waiting import wait_until
 
 pytestmark = [
@@ -150,7 +151,7 @@ def test_host_takes_no_traffic_before_it_has_facts(process: Process) -> None:
     assert not health["ready"]
     assert "has not sent" in health["waits_for"]
     assert "has not sent" in process.ask(ask="status")["refused"]
-    assert "xdp" not in process.cable.ip("link", "show", "eth0")
+    assert not process.cable.filter_modes()
 
 
 REFUSED = (
@@ -424,14 +425,14 @@ def test_the_state_of_its_group_closes_the_rules_of_a_host(process: Process) -> 
 
 
 @pytest.mark.skipif(not Path("/dev/net/tun").exists(), reason="adapters of which a test is the cable need /dev/net/tun")
-@pytest.mark.parametrize("mode", ["unicast", "multicast"])
-def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("mode", "filter_mode"), [("unicast", "native"), ("multicast", "native"), ("unicast", "auto")])
+def test_native_mode_serves_real_connections(mode: str, filter_mode: str, tmp_path: Path) -> None:
     with TapCable() as cable:
         # The kernel must not answer for the virtual address with the interface's own MAC address.
         prepare(cable, tmp_path, mode)
         process = Process(cable, tmp_path)
         try:
-            assert process.send(facts(FilterMode="native", OperationMode=mode)) == {"ok": True}
+            assert process.send(facts(FilterMode=filter_mode, OperationMode=mode)) == {"ok": True}
             wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
             assert " xdp " in cable.ip("link", "show", "eth0")
             server = cable.here.call(socket.create_server, ("192.0.2.10", 80))
@@ -446,7 +447,7 @@ def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
             packets = process.ask(ask="status")["packets"]
             assert packets["by_reason"]["bucket-owner"] >= 1
             assert packets["by_rule"]["All 80-80 TCP"]["accepted"] >= 3
-            assert "FilterMode" in process.send(facts(OperationMode=mode))["refused"]
+            assert "FilterMode" in process.send(facts(FilterMode="generic", OperationMode=mode))["refused"]
         finally:
             process.end()
 
@@ -502,8 +503,9 @@ def test_interface_added_later_does_not_answer_for_the_cluster(tmp_path: Path) -
             process.end()
 
 
-def test_clusters_on_stacked_interfaces_come_online_in_any_order(tmp_path: Path) -> None:
-    """The kernel attaches no program below another, so the upper host detaches briefly. Both then serve."""
+@pytest.mark.parametrize("mode", ["generic", "auto"])
+def test_clusters_on_stacked_interfaces_come_online_in_any_order(mode: str, tmp_path: Path) -> None:
+    """The kernel attaches no XDP program below another, so the upper host detaches briefly. Both then serve."""
     with Cable() as cable:
         cable.ip("link", "add", "above", "link", "eth0", "type", "macvlan", "mode", "bridge")
         cable.ip("address", "add", "192.0.2.21/24", "dev", "above")
@@ -512,12 +514,13 @@ def test_clusters_on_stacked_interfaces_come_online_in_any_order(tmp_path: Path)
         upper = Process(cable, tmp_path, "above", ResourceId("upper"))
         lower = Process(cable, tmp_path, "eth0", ResourceId("lower"))
         try:
-            assert {"ok": True} == upper.send(facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast"))
+            upper_facts = facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast", FilterMode=mode)
+            assert {"ok": True} == upper.send(upper_facts)
             prepare(cable, tmp_path)
-            assert {"ok": True} == lower.send(facts())
+            assert {"ok": True} == lower.send(facts(FilterMode=mode))
             for process, name, vip in ((upper, "above", "192.0.2.20"), (lower, "eth0", "192.0.2.10")):
                 wait_until(lambda process=process: process.ask(ask="health")["ready"], "a host is not ready")
-                assert "xdpgeneric" in cable.ip("link", "show", name)
+                assert cable.filter_modes(name)
                 server = cable.here.call(socket.create_server, (vip, 80))
                 client = cable.there.call(socket.create_connection, (vip, 80), 10)
                 client.close()
@@ -535,7 +538,7 @@ def test_host_that_stepped_aside_reattaches_after_a_timeout(tmp_path: Path) -> N
         cable.ip("link", "set", "above", "up")
         process = Process(cable, tmp_path, "above")
         try:
-            process.send(facts(OperationMode="multicast"))
+            process.send(facts(OperationMode="multicast", FilterMode="generic"))
             below = cable.here.call(socket.if_nametoindex, "eth0")
             connection = HostConnection(tmp_path, RESOURCE)
             assert {"aside": False} == connection.request({"ask": "step_aside", "below": 1})
@@ -570,8 +573,14 @@ def test_native_mode_is_refused_on_veth(process: Process) -> None:
 
     assert "eth0 is a virtual Ethernet pair" in refused
     assert "FilterMode=generic" in process.ask(ask="health")["waits_for"]
-    assert "xdp" not in process.cable.ip("link", "show", "eth0")
+    assert not process.cable.filter_modes()
     assert refused == process.ask(ask="health")["failed"]
+
+
+@pytest.mark.skipif(not HAS_TC_HOOK, reason="the tc hook needs Linux 6.6")
+def test_the_default_is_the_tc_hook(process: Process) -> None:
+    assert process.send(facts()) == {"ok": True}
+    assert ["tc"] == process.cable.filter_modes()
 
 
 def test_generic_mode_works_on_veth(process: Process) -> None:
@@ -584,11 +593,11 @@ def test_nothing_is_left_behind(process: Process, number: signal.Signals) -> Non
     """The filter and memberships end with the process. The virtual address is removed at once, or expires."""
     process.send(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
-    assert "xdp" in process.cable.ip("link", "show", "eth0")
+    assert process.cable.filter_modes()
     assert "192.0.2.10/32" in process.cable.ip("address", "show", "dev", "lo")
     process.popen.send_signal(number)
     assert process.popen.wait(20) == (0 if number is signal.SIGTERM else -signal.SIGKILL)
-    assert "xdp" not in process.cable.ip("link", "show", "eth0")
+    assert not process.cable.filter_modes()
     if number is signal.SIGTERM:
         assert "192.0.2.10" not in process.cable.ip("address", "show", "dev", "lo")
     wait_until(lambda: "192.0.2.10" not in process.cable.ip("address", "show", "dev", "lo"), "the address stays")

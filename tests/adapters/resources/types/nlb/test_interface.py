@@ -85,6 +85,18 @@ def test_memberships_live_as_long_as_their_sockets(cable: Cable) -> None:
     assert str(GROUP) not in cable.ip("maddress", "show", "dev", "eth0")
 
 
+def test_the_responder_of_an_ipv4_cluster_sees_only_arp(cable: Cable) -> None:
+    """A socket for all protocols would slow down every frame of the interface."""
+    link = cable.here.call(interface.find_link, "eth0", VIP)
+    responder = cable.here.call(ArpResponder, link, (VIP,), MAC)
+    try:
+        _, *sockets = cable.here.call(Path("/proc/thread-self/net/packet").read_text).splitlines()
+    finally:
+        responder.close()
+
+    assert ["0806"] == [line.split()[3] for line in sockets]
+
+
 def test_neighbours_learn_the_cluster_mac(cable: Cable, tmp_path: Path) -> None:
     """The responder answers ARP and neighbour discovery, while the kernel does not answer for the virtual addresses."""
     link = cable.here.call(interface.find_link, "eth0", VIP)

@@ -1,4 +1,4 @@
-"""The XDP filter in a real kernel: decisions, flow tracking, attaching and detaching, and conflicts on an interface."""
+"""The filter in a real kernel: decisions, flow tracking, attaching and detaching, and conflicts on an interface."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets
 from clussvc.system.packet_filter import binding
 from clussvc.system.packet_filter.binding import XdpFilter
-from clussvc.system.packet_filter.netlink import xdp_programs
-from tests.adapters.resources.types.nlb.conftest import Wire, ip
+from clussvc.system.packet_filter.hook import Hook, attached_programs
+from tests.adapters.resources.types.nlb.conftest import Wire, ip, loaded_filter
 from tests.packets import reference_filter
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
 from tests.packets.native_filter import NativeFilter
@@ -176,8 +176,7 @@ def test_syn_flood_evicts_only_opening_connections(kernel_filter: XdpFilter) -> 
 
 def test_requested_number_of_connections_is_tracked(kernel_filter: XdpFilter) -> None:
     """A few may be lost to full sets. A full table keeps the newest connections."""
-    del kernel_filter  # Needed only for its skip condition.
-    small = XdpFilter(flows_max=1024)
+    small = XdpFilter(kernel_filter.hook, flows_max=1024)
     try:
         small.load(table(hosts=1))
         for first, port in enumerate(range(1024, 1024 + 8192, 1024)):
@@ -270,7 +269,7 @@ def test_renewing_the_deadman_loads_no_program(kernel_filter: XdpFilter) -> None
     kernel_filter.keep_until(boot_time_ms() + 60_000)
     for _ in range(1000):
         kernel_filter.keep_until(boot_time_ms() + 60_000)
-    later = XdpFilter()
+    later = XdpFilter(kernel_filter.hook)
     try:
         assert later.identity()[0] - kernel_filter.identity()[0] < 500
     finally:
@@ -325,30 +324,30 @@ def test_attached_filter_passes_only_its_own_buckets(kernel_filter: XdpFilter, w
     assert received == [OWN_MAC + frame[6:] for frame in wanted]
     kernel_filter.detach()
     assert not kernel_filter.attached()
-    assert not xdp_programs(socket.if_nametoindex(wire.inside))
+    assert not attached_programs(socket.if_nametoindex(wire.inside))
 
 
-def test_two_filters_do_not_share_an_interface(kernel_filter: XdpFilter, wire: Wire) -> None:
+@pytest.mark.parametrize("hook", [Hook.TC, Hook.GENERIC_XDP])
+def test_two_filters_do_not_share_an_interface(kernel_filter: XdpFilter, wire: Wire, hook: Hook) -> None:
     """The second filter is refused with the name of the first, and can attach once the first is closed."""
     kernel_filter.load(table())
     kernel_filter.attach(wire.inside)
-    second = XdpFilter()
-    try:
+    with loaded_filter(hook) as second:
         second.load(table())
         with pytest.raises(ClusterError) as refused:
             second.attach(wire.inside)
         assert refused.value.code == "interface-taken"
         number, name = kernel_filter.identity()
-        assert f"{name} (number {number}, generic)" in refused.value.message
+        mode = "tc" if kernel_filter.hook is Hook.TC else "generic"
+        assert f"{name} (number {number}, {mode})" in refused.value.message
         assert "Another NLB cluster" in refused.value.message
 
         kernel_filter.close()
         second.attach(wire.inside)
         assert second.attached()
-    finally:
-        second.close()
 
 
+@pytest.mark.parametrize("kernel_filter", [Hook.GENERIC_XDP], indirect=True)
 @pytest.mark.parametrize("kind", ["macvlan mode bridge", "vlan id 5", "ipvlan mode l2"])
 def test_program_on_an_upper_interface_is_reported_with_a_remedy(
     kernel_filter: XdpFilter, wire: Wire, kind: str
@@ -360,7 +359,7 @@ def test_program_on_an_upper_interface_is_reported_with_a_remedy(
         pytest.skip(f"this kernel knows no {kind.split()[0]}")
     kernel_filter.load(table())
     kernel_filter.attach("above")
-    second = XdpFilter()
+    second = XdpFilter(Hook.GENERIC_XDP)
     try:
         second.load(table())
         with pytest.raises(ClusterError) as refused:
@@ -377,20 +376,21 @@ def test_program_on_an_upper_interface_is_reported_with_a_remedy(
         second.close()
 
 
+@pytest.mark.parametrize("kernel_filter", [Hook.NATIVE_XDP], indirect=True)
 def test_native_mode_attaches_to_veth_without_mac_rewriting(kernel_filter: XdpFilter, wire: Wire) -> None:
     kernel_filter.load(table(hosts=1, own_mac=None))
-    kernel_filter.attach(wire.inside, native=True)
+    kernel_filter.attach(wire.inside)
 
-    assert [mode for _, mode in xdp_programs(socket.if_nametoindex(wire.inside))] == ["native"]
+    assert [program.mode for program in attached_programs(socket.if_nametoindex(wire.inside))] == ["native"]
 
 
 def test_filter_is_detached_when_its_process_is_killed(kernel_filter: XdpFilter, wire: Wire) -> None:
-    del kernel_filter  # Needed only for its skip condition.
     program = (
         "import sys, time\n"
         "from clussvc.system.packet_filter.binding import XdpFilter\n"
+        "from clussvc.system.packet_filter.hook import Hook\n"
         "from tests.packets.tables import table\n"
-        "f = XdpFilter(); f.load(table()); f.attach(sys.argv[1])\n"
+        f"f = XdpFilter({kernel_filter.hook}); f.load(table()); f.attach(sys.argv[1])\n"
         "print('attached', flush=True); time.sleep(600)\n"
     )
     index = socket.if_nametoindex(wire.inside)
@@ -400,16 +400,16 @@ def test_filter_is_detached_when_its_process_is_killed(kernel_filter: XdpFilter,
         try:
             assert process.stdout is not None
             assert process.stdout.readline() == "attached\n"
-            assert len(xdp_programs(index)) == 1
+            assert len(attached_programs(index)) == 1
         finally:
             process.send_signal(signal.SIGKILL)
             process.wait(30)
 
     # The kernel frees a link only after a grace period.
     until = time.monotonic() + 30
-    while xdp_programs(index) and time.monotonic() < until:
+    while attached_programs(index) and time.monotonic() < until:
         time.sleep(0.01)
-    assert not xdp_programs(index)
+    assert not attached_programs(index)
 
 
 def test_removed_interface_is_noticed(kernel_filter: XdpFilter, wire: Wire) -> None:
@@ -433,7 +433,7 @@ def test_missing_interface_invalid_table_and_closed_filter_are_refused(kernel_fi
     with pytest.raises(ClusterError, match="has an invalid owner"):
         kernel_filter.load(table(default=all_to(33, 60)))
     with pytest.raises(ClusterError, match="1024 to"):
-        XdpFilter(flows_max=1)
+        XdpFilter(kernel_filter.hook, flows_max=1)
     assert kernel_filter.test_run(Packet(target="192.0.2.99").frame())[0]
     kernel_filter.close()
     with pytest.raises(ClusterError) as refused:
