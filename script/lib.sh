@@ -163,7 +163,8 @@ missing_for_benchmarks() {
     local each
     [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
     for each in mariadbd:mariadb-server mariadb-backup:mariadb-backup systemd-nspawn:systemd-container dbus-daemon:dbus \
-        dpkg-scanpackages:dpkg-dev iptables:iptables nft:nftables curl:curl tgtd:tgt iscsi-ls:libiscsi-bin; do
+        dpkg-scanpackages:dpkg-dev iptables:iptables nft:nftables curl:curl tgtd:tgt iscsi-ls:libiscsi-bin \
+        haproxy:haproxy nginx:nginx sysctl:procps wrk:wrk; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
 }

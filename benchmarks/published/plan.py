@@ -11,6 +11,7 @@ from typing import Final
 
 from benchmarks.bulk import subjects as bulk
 from benchmarks.faults.catalogue import PARTIAL
+from benchmarks.filter import farm, frames
 from benchmarks.pauses.trials import SLOW_START_S
 from benchmarks.published import measurements
 from benchmarks.published.runner import Part, Stage
@@ -96,6 +97,11 @@ SUBJECTS: Final[dict[str, tuple[Stage, ...]]] = {
         ],
     ),
     "recovery": ([Part("recovery", 360, bulk.recovery, 1)],),
+    "filter": (
+        [Part("filter-frames", 30, frames.measure, 9)],
+        [Part("filter-one-host", 80, farm.one_host, 11, programs=("nginx", "wrk"))],
+        [Part("filter-haproxy", 70, farm.beside_haproxy, 11, programs=("nginx", "wrk", "haproxy"))],
+    ),
 }
 """Parts whose tables use no others, so that they can be measured again without the rest."""
 

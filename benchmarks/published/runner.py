@@ -41,6 +41,8 @@ PRODUCTS: Final = {
     "etcd": "etcd",
     "psql": "PostgreSQL",
     "mariadbd": "MariaDB",
+    "haproxy": "HAProxy",
+    "nginx": "nginx",
 }
 """The programs whose versions are published."""
 
@@ -88,7 +90,7 @@ def missing_programs(part: Part) -> list[str]:
 
 @functools.cache
 def _version(program: str) -> str:
-    option = "-v" if program == "corosync" else "--version"
+    option = "-v" if program in ("corosync", "haproxy", "nginx") else "--version"
     completed = subprocess.run([program, option], capture_output=True, text=True, check=False)
     match = re.search(r"\d+(\.\d+)+", completed.stdout + completed.stderr)
     return match[0] if match else "unknown"

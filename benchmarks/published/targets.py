@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from benchmarks.bulk.steps import BUSY_PROCESSES
+from benchmarks.filter.tables import drop_ratios, frame_times, refusals, request_rates
 from benchmarks.published.markdown import (
     NOT_MEASURED,
     Results,
@@ -211,11 +212,17 @@ def previous_release(results: Results) -> str:
     return _with_conditions(results, "release", table)
 
 
+def packet_filter(results: Results) -> str:
+    tables = frame_times(results), drop_ratios(results), refusals(results), request_rates(results)
+    return _with_conditions(results, "filter", *tables)
+
+
 TABLES: Final = {
     "bulk": many_groups,
     "recovery": recovery,
     "idle": idle_node,
     "standby": standby_program,
     "release": previous_release,
+    "filter": packet_filter,
 }
 """The table of each subject."""
