@@ -98,7 +98,7 @@ SUBJECTS: Final[dict[str, tuple[Stage, ...]]] = {
     ),
     "recovery": ([Part("recovery", 360, bulk.recovery, 1)],),
     "filter": (
-        [Part("filter-frames", 30, frames.measure, 9)],
+        [Part("filter-frames", 50, frames.measure, 7)],
         [Part("filter-one-host", 80, farm.one_host, 11, programs=("nginx", "wrk"))],
         [Part("filter-haproxy", 70, farm.beside_haproxy, 11, programs=("nginx", "wrk", "haproxy"))],
     ),
