@@ -6,7 +6,7 @@ Changed properties apply from the next run on, and a planned stop waits for a ru
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar, Final
 
@@ -160,11 +160,12 @@ class ScheduledTask(WithDuties, ResourceType):
             for name in ("IfMissed", "IfInterrupted")
             if values[name] not in CHOICES
         ]
-        for name, read in (
-            ("Schedule", CronSchedule),
-            ("CommandLine", shlex.split),
-            (LAST_RUN, parse_last_run),
-        ):
+        parsers: dict[str, Callable[[str], object]] = {
+            "Schedule": CronSchedule,
+            "CommandLine": shlex.split,
+            LAST_RUN: parse_last_run,
+        }
+        for name, read in parsers.items():
             try:
                 read(str(values[name]))
             except ValueError as error:
