@@ -37,7 +37,10 @@ _SUFFIXES: Final[Mapping[str, Mapping[str, str]]] = {
     "pgdg": dict.fromkeys((*_CLIENT, "pg_basebackup", WALDUMP), ""),
     "suse": dict.fromkeys((*_CLIENT, "pg_basebackup", "pg_rewind", "pg_checksums"), ""),
 }
-"""For each packager, how the names of the packages end for the programs that are not in the server's package."""
+"""For each packager, how the names of the packages end for the programs that are not in the server's package.
+
+The server does not require postgresql-contrib on RHEL, so many nodes lack it.
+"""
 
 
 def package_of(name: str, directory: Path, host: Distribution | None = None) -> str:
