@@ -128,7 +128,6 @@ nav:
   - Operations:
       - Finding problems:
           - operations/troubleshooting.md
-          - operations/optional-duties.md
           - operations/logs.md
           - operations/monitoring.md
           - operations/web-console.md
@@ -179,6 +178,7 @@ nav:
           - reference/metrics.md
           - reference/health-checks.md
           - reference/host-checks.md
+          - reference/optional-duties.md
   - Man pages:
       - man/cluster.1.md
       - man/nlb.1.md

@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterator
 
 import pytest
+import structlog
 from hypothesis import HealthCheck, settings
 
 from clussvc.model.errors import ClusterError
@@ -69,6 +70,15 @@ def _own_control_group() -> Iterator[None]:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether ``--rewrite`` was given."""
     return bool(request.config.getoption("--rewrite"))
+
+
+@pytest.fixture(autouse=True)
+def _without_a_captured_log():
+    """``capture_logs`` leaves structlog configured, and later tests would find log lines in their output."""
+    was_configured = structlog.is_configured()
+    yield
+    if structlog.is_configured() and not was_configured:
+        structlog.reset_defaults()
 
 
 @pytest.fixture(autouse=True)

@@ -31,8 +31,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast, overload
 
 from clussvc import api
 from clussvc.admin import chunking
-from clussvc.admin.endpoints import CERTIFICATE_FILES as CERTIFICATE_FILES
-from clussvc.admin.endpoints import (
+from clussvc.admin.connecting.endpoints import CERTIFICATE_FILES as CERTIFICATE_FILES
+from clussvc.admin.connecting.endpoints import (
     CONNECT_TIMEOUT_S,
     RECONNECT_PAUSE_S,
     RECONNECT_S,
@@ -43,7 +43,7 @@ from clussvc.admin.endpoints import (
     UnixEndpoint,
     first_to_answer,
 )
-from clussvc.admin.endpoints import UNREACHABLE as UNREACHABLE
+from clussvc.admin.connecting.endpoints import UNREACHABLE as UNREACHABLE
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, POLL_WAIT_MS_MAX
 from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
@@ -59,7 +59,7 @@ from clussvc.model.waits import LONGEST_WAITS
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from clussvc.admin.node_watch import NodeWatch
+    from clussvc.admin.connecting.node_watch import NodeWatch
     from clussvc.api.results.history import EventRow
     from clussvc.api.results.objects import NodeRow
     from clussvc.api.results.operations import OperationRow
@@ -681,7 +681,7 @@ class ClusterClient:
         return self._effects[object_]
 
     def _check_node(self) -> None:
-        """Choose another node for the next connection if this one has failed; see :mod:`clussvc.admin.node_watch`."""
+        """Choose another node for the next connection if this one has failed; see :mod:`.connecting.node_watch`."""
         if not self._may_leave or self._watch is None:
             return
         replacement = self._watch.replacement(self._endpoints)
@@ -728,7 +728,7 @@ class ClusterClient:
             limit_s = (self._call_timeout_s or CALL_TIMEOUT_S) - CONNECT_TIMEOUT_S
             if not silent or limit_s <= 0:
                 raise
-            from clussvc.admin.stalled_nodes import connect_after_stall
+            from clussvc.admin.connecting.stalled_nodes import connect_after_stall
 
             directory = next(iter(silent)).directory
             connection = connect_after_stall(silent, self._untried_nodes(directory), limit_s)
@@ -746,7 +746,7 @@ class ClusterClient:
         return [TlsEndpoint(host, port, directory) for host, port in listed if (host, port) not in tried]
 
     def _watched(self, endpoint: TlsEndpoint, connected: socket.socket) -> socket.socket:
-        from clussvc.admin.node_watch import NodeWatch, WatchedSocket
+        from clussvc.admin.connecting.node_watch import NodeWatch, WatchedSocket
 
         if self._watch is None or not self._watch.watches(connected):
             self.close()

@@ -14,7 +14,7 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.durability import NodeOptions
+from clussvc.model.resources.data.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import replicas_of, resource_instances

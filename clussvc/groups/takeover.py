@@ -19,7 +19,7 @@ from clussvc.model.facts.groups.promotion import ReplicaNotReady
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.resources.switchover import ReplicaView
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.checks.eligibility import check_can_own

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 
 import structlog
 
-from clussvc.admin.endpoints import WAITING_SUFFIX
+from clussvc.admin.connecting.endpoints import WAITING_SUFFIX
 from clussvc.admin.serving.unix_socket import make_reachable
 from clussvc.consensus.transport.key_ring import member_contexts
 from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport

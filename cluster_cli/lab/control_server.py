@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.admin.endpoints import WAITING_SUFFIX
+from clussvc.admin.connecting.endpoints import WAITING_SUFFIX
 from cluster_cli.lab import hiccups, private_dirs
 from cluster_cli.lab.lab import REPOSITORY, Endpoint, Lab, LabError, Node, eventually
 from cluster_cli.lab.routed import RoutedLab

@@ -149,6 +149,17 @@ def test_a_machine_serves_only_with_its_whole_team(run, command, stopped, other)
     assert f"its team member {stopped} does not serve there" in run("cluster /health")[1]
 
 
+def test_a_team_needs_a_reversed_side(run):
+    for name, address in (("OUT", "10.1.0.200"), ("IN", "10.2.0.200")):
+        run(f"nlb create {name} /group:WALL /ip:{address} /mask:24 /hosts:NODE1,NODE2")
+        run(f"cluster res {name} /priv TeamID=wall Master={int(name == 'OUT')}")
+    assert "the same ReverseHash" in run("nlb diagnose OUT")[1]
+
+    run("cluster res IN /priv ReverseHash=1")
+
+    assert "the same ReverseHash" not in run("nlb diagnose OUT")[1]
+
+
 @pytest.mark.parametrize(
     ("change", "order"), [("OperationMode=igmp", "together"), ("FilterMode=native", "one at a time")]
 )

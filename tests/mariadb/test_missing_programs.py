@@ -3,8 +3,8 @@
 import shutil
 import tempfile
 
-from tests.lab.missing_files import OLD_ZONE, ZONE_FILES, without
 from tests.mariadb.support import NEEDS_MARIADB, mount_disk
+from tests.missing_files import OLD_ZONE, ZONE_FILES, without
 
 pytestmark = NEEDS_MARIADB
 

@@ -8,7 +8,7 @@ import pytest
 from cluster_cli.lab.lab import NETWORK, PREFIX
 from tests.cluster.conftest import short_directory
 from tests.lab.commit_client import PROGRAMS
-from tests.lab.missing_files import OLD_ZONE, ZONE_FILES, without
+from tests.missing_files import OLD_ZONE, ZONE_FILES, without
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
 from tests.postgresql.support import await_result, sql
 from tests.waiting import wait_until

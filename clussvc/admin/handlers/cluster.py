@@ -7,13 +7,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from clussvc import __version__, api
-from clussvc.admin.checks import quorum_checks, witness_choice
 from clussvc.admin.checks.eviction import down_node_refusal
 from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.checks.quorum import quorum_checks, witness_choice
+from clussvc.admin.checks.quorum.tie_fencing import power_refusal
 from clussvc.admin.checks.storage.disks import reserved_for_resources
 from clussvc.admin.checks.storage.unprotected_disks import stranded_notes
 from clussvc.admin.checks.targets import Checked, check_all
-from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support import cluster_address

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.checks.quorum.tie_fencing import power_refusal
 from clussvc.admin.checks.storage.unprotected_disks import stranded_notes
-from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, cast
 from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.eviction import await_declared_down
+from clussvc.admin.checks.quorum.tie_fencing import survivor_refusal
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
-from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
-from clussvc.admin.endpoints import RECONNECT_S
+from clussvc.admin.connecting.endpoints import RECONNECT_S
 from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.engine import planning
 from clussvc.api.engine.arguments import PACKED_BYTES_MAX, pack

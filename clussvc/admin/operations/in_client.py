@@ -14,7 +14,7 @@ from typing import Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
-from clussvc.admin.endpoints import RECONNECT_PAUSE_S, RECONNECT_S, TRANSIENT
+from clussvc.admin.connecting.endpoints import RECONNECT_PAUSE_S, RECONNECT_S, TRANSIENT
 from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.jobs import only_reads
 from clussvc.api.engine.kind import find_kind

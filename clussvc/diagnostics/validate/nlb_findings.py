@@ -13,6 +13,7 @@ from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
+from clussvc.nlb.balancers import team_members
 from clussvc.state.farm_state import Farm, farm_of
 from clussvc.state.instances import resource_instances
 
@@ -51,6 +52,7 @@ def farm_findings(config: Config, resource: Resource, statuses: Answers) -> Iter
     farm = farm_of(config, resource)
     if farm is not None:
         yield from _mismatches(config, farm)
+    yield from _one_sided_team(config, resource)
     hosts = {host.node.casefold(): host for host in farm.hosts} if farm is not None else {}
     reporters: dict[str, list[str]] = {}
     for node, status in statuses.items():
@@ -76,6 +78,18 @@ def quorum_findings(config: Config, resource: Resource) -> Iterator[Problem]:
         subject = about_resource(config, resource, _AREA)
         report = subject.passed if tolerance.failures else subject.warning
         yield report("nlb-needs-quorum", tolerance.statement, tolerance.remedy)
+
+
+def _one_sided_team(config: Config, resource: Resource) -> Iterator[Problem]:
+    """Report a team whose members all hash the same way, so that a reply may reach another host than its request."""
+    members = team_members(config, resource)
+    directions = {member.private.get("ReverseHash") == 1 for member in members}
+    if len(members) > 1 and len(directions) == 1:
+        yield about_resource(config, resource, _AREA).warning(
+            "nlb-team-one-sided",
+            f"All members of the team of {resource.name!r} have the same ReverseHash, so replies reach other hosts",
+            "Set ReverseHash=1 on the side of the servers, and 0 on the side of the clients.",
+        )
 
 
 def _mismatches(config: Config, farm: Farm) -> Iterator[Problem]:

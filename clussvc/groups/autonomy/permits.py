@@ -17,8 +17,8 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause
-from clussvc.nlb.balancers import commanded_state
-from clussvc.nlb.config.properties import TYPE_NAME, read_properties
+from clussvc.nlb.balancers import commanded_state, has_balancer
+from clussvc.nlb.config.properties import read_properties
 from clussvc.nlb.control import AdminState, HostAdminState
 from clussvc.nlb.roster import Roster
 from clussvc.state.instances import possible_nodes
@@ -73,7 +73,7 @@ class Permit:
         farms = set()
         for instance in own_instances(config, node):
             for resource in config.resources_of(instance.id):
-                if resource.type == TYPE_NAME and resource.instance_of and self.bars(resource.id, applied):
+                if has_balancer([resource]) and resource.instance_of and self.bars(resource.id, applied):
                     farms.add(resource.instance_of)
         return farms
 

@@ -122,7 +122,7 @@ class TypeDeclaration:
     is_alive_interval_ms: int = 60_000
     """The interval of ``is_alive``."""
     required_dependencies: tuple[str, ...] = ()
-    """Type names or provider kinds. A resource must depend on one resource of each."""
+    """Type names or provider kinds. A resource must depend on one resource of each, directly or through others."""
     resource_class: str = "Unknown"
     """The MSCS resource class: Unknown, Storage or Network."""
     extensible: bool = False

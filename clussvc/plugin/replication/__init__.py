@@ -1,8 +1,8 @@
 """What a replicated service needs: the replica's base class, the primary resource, and helpers for kept data."""
 
 from clussvc.model.facts.replicas.statuses import FileCopy
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.resources.data.restore_tests import RESTORE_TEST_PROPERTIES, default_restore_tests
-from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.plugin.replication.keeper import SyncSetKeeper, recorded_set

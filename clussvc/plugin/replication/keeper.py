@@ -25,7 +25,7 @@ from clussvc.model.facts.fact import Fact
 from clussvc.model.facts.replicas.events import CommitRuleRestored
 from clussvc.model.facts.replicas.statuses import IsPrimary, merged_remarks
 from clussvc.model.facts.serving import CommitsWait
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.plugin.masking import head
 from clussvc.plugin.replication.alerts import ReplicaAlerts

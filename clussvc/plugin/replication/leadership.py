@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecord, PrimaryView
 from clussvc.model.resources.traits import Capability
 from clussvc.plugin.replication.local_keeper import LocalKeeper

@@ -40,6 +40,7 @@ from clussvc.state.hooks.results import (
 from clussvc.state.hooks.views import Change, ClusterView, NodeView, ResourceView
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.host.distribution import package_hint
+from clussvc.system.net.patient_socket import PatientSocket
 
 __all__ = [
     "ADDRESS_KIND",
@@ -63,6 +64,7 @@ __all__ = [
     "OpenPort",
     "Output",
     "OwnedElsewhere",
+    "PatientSocket",
     "Process",
     "PropertyInfo",
     "PropertyValue",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from clussvc.model.config import Config
+from clussvc.model.levels import INDIRECT_PROVIDERS_LEVEL
 from clussvc.model.messages import Message, joined
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
@@ -12,6 +13,7 @@ from clussvc.model.resources.resource_type import stands_for
 from clussvc.model.win32 import Win32
 from clussvc.state.checks.claims import check_ports
 from clussvc.state.instances import primary_resources_of
+from clussvc.state.resources.dependency import graph_of, providers_closure
 from clussvc.state.resources.known_types import check_private, find_type, type_names
 from clussvc.state.secret_values import marked_names
 
@@ -28,9 +30,8 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
         info = find_type(config, resource.type)
         if info is None:
             return type_not_found(resource.type, type_names(config))
-        providers = [find_type(config, config.resources[provider].type) for provider in resource.depends_on]
         for wanted in info.required_dependencies:
-            if not any(provider is not None and stands_for(provider, wanted) for provider in providers):
+            if not _depends_on_type(config, resource, wanted):
                 return missing_dependency(resource.name, info.name, wanted)
         problems = check_private(info, resource.private, marked_names(config, resource))
         if info.leads and not problems:
@@ -38,6 +39,15 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
         if problems:
             return not_configured(resource.name, joined(problems))
     return check_ports(config, resources)
+
+
+def _depends_on_type(config: Config, resource: Resource, wanted: str) -> bool:
+    """Return whether a provider has the type. Scripts from MSCS name only the Network Name, and mean its address."""
+    providers = resource.depends_on
+    if config.level >= INDIRECT_PROVIDERS_LEVEL:
+        providers = providers_closure(graph_of(config.resources_of(resource.group)), providers)
+    types = (find_type(config, config.resources[provider].type) for provider in providers)
+    return any(info is not None and stands_for(info, wanted) for info in types)
 
 
 def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.resources.backup_options import PASSPHRASE, cipher_of
+from clussvc.model.resources.data.backup_options import PASSPHRASE, cipher_of
 from clussvc.state.hooks.views import Change
 
 HOW_TO_CHOOSE: Final = f"Set up a new --stanza with --secret-file {PASSPHRASE}=FILE, or accept that:"

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.state.replication import sync_set
 from clussvc.state.replication.sync_set import Names, ReplicationView, SetPromotable, SetRequired
 

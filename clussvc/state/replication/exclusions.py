@@ -6,7 +6,7 @@ from clussvc.model.config import Config
 from clussvc.model.facts.replicas.exclusions import InAnotherSite, NeverSynchronous, NotPossibleOwner
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.durability import NodeOptions
+from clussvc.model.resources.data.durability import NodeOptions
 from clussvc.model.sites import same_site
 from clussvc.state.instances import replicas_of
 from clussvc.state.replication.possible_owners import impossible_owners

@@ -14,7 +14,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.resources.durability import LAG_BYTES_MAX
+from clussvc.model.resources.data.durability import LAG_BYTES_MAX
 from clussvc.state.replication.probation import Probation
 from clussvc.state.replication.sync_set import Names, ReplicationView
 

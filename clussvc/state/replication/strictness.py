@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.durability import STRICT_NODES_MIN, Durability, with_default_strict
+from clussvc.model.resources.data.durability import STRICT_NODES_MIN, Durability, with_default_strict
 from clussvc.model.suggestions import command
 from clussvc.state.apply.replicas.forced_promotion import uses_scores
 from clussvc.state.instances import possible_nodes, replicas_of

@@ -10,7 +10,7 @@ from clussvc.system.process.load import is_patient, poll_until, work_ms
 
 
 class PatientSocket(socket.socket):
-    """In a patient thread, its timeout for receiving leaves out the time that is lost to overload.
+    """A socket whose timeout for receiving leaves out the time that a built-in type's call loses to overload.
 
     Connecting and sending need no more time, because the kernel does both without the server.
     """

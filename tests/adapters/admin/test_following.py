@@ -46,7 +46,7 @@ class FaultyNode:
 @pytest.fixture
 def faulty(place, monkeypatch):
     """The node that a client of DEMO tries first."""
-    monkeypatch.setattr("clussvc.admin.node_watch.CHECK_EVERY_S", 0.05)
+    monkeypatch.setattr("clussvc.admin.connecting.node_watch.CHECK_EVERY_S", 0.05)
     monkeypatch.setattr("clussvc.admin.client.HEAD_START_S", 30)
     node = FaultyNode(place.access)
     keys = place.node()

@@ -4,9 +4,9 @@ import pytest
 
 from cluster_cli.inputs.local_files import environment_variable, for_remote_user
 from tests.cli.configuration.linux_style import linux_style
+from tests.cli.configuration.properties.test_values import apply
 from tests.cli.configuration.test_programs import set_parameters
 from tests.cli.configuration.test_restore import cluster
-from tests.cli.configuration.test_values import apply
 
 __all__ = ["cluster"]
 

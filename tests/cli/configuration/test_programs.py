@@ -11,8 +11,8 @@ from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.inputs import documents
 from cluster_cli.inputs.local_files import for_remote_user
 from tests.cli.configuration.linux_style import linux_style
+from tests.cli.configuration.properties.test_values import apply
 from tests.cli.configuration.test_restore import cluster
-from tests.cli.configuration.test_values import apply
 
 __all__ = ["cluster"]
 

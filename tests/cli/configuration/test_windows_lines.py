@@ -1,5 +1,7 @@
 """Harmless lines of cluster.exe scripts pass with a note."""
 
+import pytest
+
 from tests.cli.configuration import test_restore
 
 cluster = test_restore.cluster
@@ -27,3 +29,16 @@ def test_a_value_that_matters_is_not_ignored(cluster):
     cluster("res IP /priv EnableDhcp=1", status=87)
 
     assert (cluster.resource("N").private["RequireDNS"], cluster.resource("S").private["Drive"]) == (1, "N:")
+
+
+@pytest.mark.parametrize("kind", ["Print Spooler", "Message Queuing"])
+def test_a_network_name_stands_for_the_address_that_a_type_needs(cluster, kind):
+    cluster('res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.255.255.0')
+    cluster('res NAME /create /group:WEB /type:"Network Name" /priv Name=PRINT')
+    cluster(f'res SERVER /create /group:WEB /type:"{kind}"')
+    cluster("res NAME /adddep:IP")
+    assert "of type IP Address" in cluster("res SERVER /on", status=5002 & 0xFF)
+
+    cluster("res SERVER /adddep:NAME")
+
+    cluster("res SERVER /on")

@@ -15,6 +15,7 @@ WITHOUT_COMMAND = {
     "disk-error",
     "disk-full",
     "disk-stuck",
+    "duty-unmet",
     "host-warning",
     "link-failed",
     "maybe-active",

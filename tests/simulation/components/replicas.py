@@ -14,7 +14,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 
 from clussvc.model.monitor_messages import SyncSetAnswered, SyncSetRequested
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.states import MoveCause
 from clussvc.state.replication import durability, read_quorum
 from clussvc.state.replication.durability import CommitRule, SyncSet

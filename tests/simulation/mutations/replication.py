@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.planning import placement
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.waits import Waits
 from clussvc.state.checks import eligibility
 from clussvc.state.replication import durability, probation, read_quorum, sync_set

@@ -6,7 +6,6 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-import structlog
 from structlog.testing import capture_logs
 
 from clussvc.model.errors import ClusterError
@@ -134,6 +133,5 @@ def test_missing_cgroups_are_logged_once(
     with capture_logs() as lines:
         hosts.start("")
         hosts.start("other")
-    structlog.reset_defaults()  # Otherwise it stays configured, and later tests find log lines in their output.
     told = [line for line in lines if line["event"] == "monitors.without-groups"]
     assert ["control groups cannot be used: it is mounted read-only"] == [line["because"] for line in told]

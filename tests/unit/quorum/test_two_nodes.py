@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.tie_fencing import survivor_refusal
+from clussvc.admin.checks.quorum.tie_fencing import survivor_refusal
 from clussvc.admin.views import dto
 from clussvc.diagnostics.rules.two_nodes import tie_cause, tie_warnings
 from clussvc.groups.reporting.what_if import quorum_outlook

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.network.subnets import dependency_remedies
 from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_resources
+from clussvc.admin.checks.quorum import quorum_checks
 from clussvc.admin.checks.targets import with_answers
 from clussvc.admin.claims import declared_claims
 from clussvc.diagnostics.snapshot import Answers, Probes

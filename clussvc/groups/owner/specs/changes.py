@@ -15,7 +15,7 @@ from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.programs.task_runs import is_task
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import replicas_of

@@ -8,7 +8,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.resources.durability import NodeOptions, node_list
+from clussvc.model.resources.data.durability import NodeOptions, node_list
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, flag, option, together
 from clussvc.plugin.commands.kinds import (

@@ -12,7 +12,7 @@ from clussvc.api.engine.jobs import run_job
 from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
-from clussvc.model.resources.durability import Durability, with_default_strict
+from clussvc.model.resources.data.durability import Durability, with_default_strict
 from clussvc.model.win32 import Win32
 from clussvc.plugin.replica_admin import requests
 

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, tzinfo
 from typing import Any, Final
 
 from clussvc.api.engine.cluster import Failed
-from clussvc.model.resources.backup_options import (
+from clussvc.model.resources.data.backup_options import (
     CIPHER,
     NO_CIPHER,
     PASSPHRASE,

@@ -30,7 +30,7 @@ from clussvc.plugin.sdk.paths import (
 )
 from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items
 from clussvc.plugin.sdk.server_checks import missing_directory, rejection
-from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.sdk.sockets.tcp_check import first_reply
 from clussvc.plugin.types.base import Finished
 from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo

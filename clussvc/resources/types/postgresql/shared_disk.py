@@ -32,9 +32,9 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
-from clussvc.plugin.sdk.listening import require_free, require_listening
 from clussvc.plugin.sdk.paths import addresses, on_disk
 from clussvc.plugin.sdk.server import WILDCARD_TEST_ADDRESS
+from clussvc.plugin.sdk.sockets.listening import require_free, require_listening
 from clussvc.plugin.types.base import (
     STILL_RUNNING,
     Finished,

@@ -24,7 +24,7 @@ from clussvc.plugin.sdk.change_checks import opening
 from clussvc.plugin.sdk.paths import addresses, data_directory, link_from_disk, require_root_only, runtime_directory
 from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items, with_port
 from clussvc.plugin.sdk.server_checks import missing_directory, rejection
-from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.sdk.sockets.tcp_check import first_reply
 from clussvc.plugin.types.config_check import Trial
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.printing.cups_backends import unconnected_queues

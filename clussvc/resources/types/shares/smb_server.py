@@ -31,9 +31,9 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.plugin.sdk.listening import require_free
 from clussvc.plugin.sdk.paths import addresses, create_root_only, link_from_disk, node_run_directory, on_disk
-from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.sdk.sockets.listening import require_free
+from clussvc.plugin.sdk.sockets.tcp_check import first_reply
 from clussvc.plugin.types.base import Process, Resource, text_property
 from clussvc.plugin.types.config_check import Trial
 from clussvc.plugin.types.needs import missing

@@ -15,7 +15,7 @@ from clussvc.model.objects.credentials import JoinToken
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import FailoverRequest, Group, Move
 from clussvc.model.objects.networks import Interface, Network
-from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.nodes import Node, UnmetDuty
 from clussvc.model.objects.resources import Checkpoint, ReloadFailure, Resource
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -91,14 +91,16 @@ _BY_TYPE["tuple[NodeFailure, ...]"] = st.lists(every_field(NodeFailure), max_siz
 _BY_TYPE["tuple[Interruption, ...]"] = st.lists(every_field(Interruption), max_size=2).map(tuple)
 _BY_TYPE["tuple[Revision, ...]"] = st.lists(every_field(Revision, author=every_field(Author)), max_size=2).map(tuple)
 _BY_TYPE["tuple[DrainedHost, ...]"] = st.lists(every_field(DrainedHost), max_size=2).map(tuple)
+_BY_TYPE["tuple[UnmetDuty, ...]"] = st.lists(every_field(UnmetDuty), max_size=2).map(tuple)
 _BY_TYPE["RolloutMark | None"] = st.none() | every_field(RolloutMark)
 _BY_TYPE["WalHistory | None"] = st.none() | st.builds(
     WalHistory, position=every_field(WalPosition), allotted=st.integers(0, 9)
 )
 
 _MOVES = every_field(Move)
+_BY_TYPE["Move | None"] = st.none() | _MOVES
 _REQUESTED = every_field(FailoverRequest)
-_GROUPS = every_field(Group, move=st.none() | _MOVES, failover=st.none() | _REQUESTED)
+_GROUPS = every_field(Group, failover=st.none() | _REQUESTED)
 
 
 def _keyed(values: st.SearchStrategy[Any]) -> st.SearchStrategy[dict[Any, Any]]:

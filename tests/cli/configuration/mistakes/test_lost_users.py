@@ -9,8 +9,8 @@ from clussvc.admin.client import CommandRefused, connect
 from clussvc.api.support.arguments import assigned
 from cluster_cli.routing import run_linux_style
 from tests.cli.configuration.linux_style import linux_style
+from tests.cli.configuration.properties.test_values import apply
 from tests.cli.configuration.test_restore import cluster
-from tests.cli.configuration.test_values import apply
 
 __all__ = ["cluster"]
 

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from cluster_cli.lab.lab import eventually
 from cluster_cli.main import main
-from tests.cluster.resources import test_shared_disks
+from tests.cluster.resources.disks import test_shared_disks
 
 pytestmark = test_shared_disks.pytestmark
 

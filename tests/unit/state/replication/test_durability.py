@@ -6,7 +6,7 @@ import itertools
 
 import pytest
 
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.resources.types.postgresql.replication.sync import priorities_in, standby_settings
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.state.replication.durability import CommitRule, SyncSet, commit_rule, next_step

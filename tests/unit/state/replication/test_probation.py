@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.waits import Waits
 from clussvc.state.replication.durability import eligible
 from clussvc.state.replication.probation import BACK_OFF_MS, FORGIVEN_AFTER_MS, Probation

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.facts.replicas.statuses import IsPrimary
-from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.data.durability import Durability
 from clussvc.model.settings import CLOUD, LAN, PROFILES
 from clussvc.state.replication.replica_lag import (
     DISCONNECTED_TIMEOUT_MS,

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from clussvc.model.resources.backup_options import (
+from clussvc.model.resources.data.backup_options import (
     CIPHER,
     PASSPHRASE,
     has_passphrase,

@@ -11,7 +11,7 @@ import secrets
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.resources.backup_options import PASSPHRASE
+from clussvc.model.resources.data.backup_options import PASSPHRASE
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.backup.files import (

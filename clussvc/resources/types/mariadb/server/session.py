@@ -11,8 +11,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
-from clussvc.plugin.types import ClusterError, raise_if_aborted
-from clussvc.system.net.patient_socket import PatientSocket
+from clussvc.plugin.types import ClusterError, PatientSocket, raise_if_aborted
 
 ADMIN: Final = "clussvc"
 """The account with which the cluster manages the local server."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.resources.config_check import Remark
-from clussvc.model.resources.durability import node_entries
+from clussvc.model.resources.data.durability import node_entries
 from clussvc.model.security.risks import RiskKind
 from clussvc.model.suggestions import command
 from clussvc.plugin.sdk.change_checks import access_verdicts

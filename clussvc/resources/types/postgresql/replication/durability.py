@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
+from clussvc.model.resources.data.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
 from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of

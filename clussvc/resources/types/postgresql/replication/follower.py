@@ -17,7 +17,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError, error_text
-from clussvc.plugin.sdk.listening import PORT_TAKEN
+from clussvc.plugin.sdk.sockets.listening import PORT_TAKEN
 from clussvc.plugin.types.base import text_property
 from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.backup import pgbackrest

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.durability import NodeOptions
+from clussvc.model.resources.data.durability import NodeOptions
 from clussvc.plugin.sdk.server import listed
 from clussvc.plugin.types.base import update_warning
 from clussvc.plugin.types.type_info import PropertyInfo

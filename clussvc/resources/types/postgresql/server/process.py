@@ -14,7 +14,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.model.suggestions import command
-from clussvc.plugin.sdk.listening import ALL_ADDRESSES, require_free, require_listening
+from clussvc.plugin.sdk.sockets.listening import ALL_ADDRESSES, require_free, require_listening
 from clussvc.plugin.types.base import STILL_RUNNING, Process
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import ConfigManager

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.sdk.server import listed
-from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.sdk.sockets.tcp_check import first_reply
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares.nfs import rpc

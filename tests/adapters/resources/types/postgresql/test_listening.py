@@ -13,7 +13,7 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ProviderSpec
-from clussvc.plugin.sdk.listening import require_listening
+from clussvc.plugin.sdk.sockets.listening import require_listening
 from tests.adapters.resources.conftest import Driver, wait_until
 from tests.adapters.resources.types.postgresql.test_replication import home, is_standby  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_safety import FAILED, ONLINE, Node, node  # noqa: F401

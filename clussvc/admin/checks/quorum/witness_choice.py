@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_problems
+from clussvc.admin.checks.quorum.quorum_checks import refusal_without_quorum, witness_problems
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError

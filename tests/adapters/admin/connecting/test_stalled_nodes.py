@@ -8,7 +8,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.client import connect
-from clussvc.admin.endpoints import CONNECT_TIMEOUT_S, NoAnswer, TlsEndpoint
+from clussvc.admin.connecting.endpoints import CONNECT_TIMEOUT_S, NoAnswer, TlsEndpoint
 from clussvc.api.support.arguments import assigned
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import CLOUD, VM
@@ -29,7 +29,7 @@ class StalledNode:
         monkeypatch.setenv("CLUSSVC_CERTS", str(self.directory))
         monkeypatch.setattr(socket, "create_connection", self._create_connection)
         clock = SimpleNamespace(monotonic=lambda: self.now_s, sleep=self._sleep)
-        monkeypatch.setattr("clussvc.admin.stalled_nodes.time", clock)
+        monkeypatch.setattr("clussvc.admin.connecting.stalled_nodes.time", clock)
 
     def list_nodes(self, *targets):
         (self.directory / "addresses").write_text("\n".join(targets))

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, Final, cast
 
-from clussvc.admin.endpoints import Endpoint, first_to_answer
+from clussvc.admin.connecting.endpoints import Endpoint, first_to_answer
 from clussvc.admin.roles import subject_uris
 from clussvc.admin.transport import CallRejected, ChannelLost, PlainChannel, RpcChannel
 from clussvc.model.errors import ClusterError

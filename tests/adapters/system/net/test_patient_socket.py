@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.sdk.sockets.tcp_check import first_reply
 from clussvc.system.net import ping
 from clussvc.system.net.patient_socket import connect
 from clussvc.system.process import load

@@ -12,8 +12,8 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from clussvc.admin.endpoints import NoAnswer, TlsEndpoint, first_to_answer
-from clussvc.admin.node_watch import ANSWER_WITHIN_S, HEAD_START_S
+from clussvc.admin.connecting.endpoints import NoAnswer, TlsEndpoint, first_to_answer
+from clussvc.admin.connecting.node_watch import ANSWER_WITHIN_S, HEAD_START_S
 from clussvc.admin.transport import CallRejected, ChannelLost, PlainChannel
 from clussvc.model.errors import ClusterError
 from clussvc.model.waits import LONGEST_WAITS

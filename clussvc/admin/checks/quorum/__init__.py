@@ -1,0 +1,1 @@
+"""Checks of changes to the quorum, its witness and its tie-breakers."""

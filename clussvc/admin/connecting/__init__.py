@@ -1,0 +1,1 @@
+"""How a client finds a node that answers, and notices one that has stopped answering."""
