@@ -31,11 +31,13 @@ def test_a_value_that_matters_is_not_ignored(cluster):
     assert (cluster.resource("N").private["RequireDNS"], cluster.resource("S").private["Drive"]) == (1, "N:")
 
 
-@pytest.mark.parametrize("kind", ["Print Spooler", "Message Queuing"])
-def test_a_network_name_stands_for_the_address_that_a_type_needs(cluster, kind):
+@pytest.mark.parametrize(
+    ("kind", "private"), [("Print Spooler", ""), ("Message Queuing", "/priv Password=s3cret-w0rd")]
+)
+def test_a_network_name_stands_for_the_address_that_a_type_needs(cluster, kind, private):
     cluster('res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.255.255.0')
     cluster('res NAME /create /group:WEB /type:"Network Name" /priv Name=PRINT')
-    cluster(f'res SERVER /create /group:WEB /type:"{kind}"')
+    cluster(f'res SERVER /create /group:WEB /type:"{kind}" {private}')
     cluster("res NAME /adddep:IP")
     assert "of type IP Address" in cluster("res SERVER /on", status=5002 & 0xFF)
 
