@@ -24,6 +24,7 @@ from clussvc.admin.checks.promotion import (
     force_update,
     with_best_placement,
 )
+from clussvc.admin.checks.stop_failures import refuse_if_stop_failed
 from clussvc.admin.checks.type_values import with_initial_values
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
@@ -157,6 +158,7 @@ class ResourceHandler(Handler):
     def delete(self, name: str) -> Update:
         resource = self.resource(name)
         refuse_if_followed(self.config, resource)
+        refuse_if_stop_failed(self.config, resource)
         return updates.DeleteResource(resource=resource.id)
 
     @makes(api.resource.rename)

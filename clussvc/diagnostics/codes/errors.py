@@ -148,6 +148,7 @@ CONFIGURATION: Final = {
     "property-too-long too-many-properties": (
         "A resource has written more private properties, or longer ones, than the limits allow."
     ),
+    "not-terminated": "The resource cannot be deleted while it cannot be stopped. Stop it by hand, or reboot.",
     "read-only-property": "The property cannot be set directly. The message names the command that changes it.",
     "rename-needs-level": "A private property names the object, and can follow a rename only from functional level 5.",
     "resource-disabled": "The resource is disabled. Run 'cluster resource enable'.",

@@ -292,7 +292,7 @@ def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
             code="deleted-resource-stopping",
             summary=f"{name} is still stopping deleted resources: {', '.join(left[:5])}",
             cause="until they have stopped, new resources with the same type, name or group name do not start",
-            next_step=f"Wait for their PendingTimeout. If they cannot be killed, drain and reboot {name}.",
+            next_step=f"Wait for their PendingTimeout. Then stop them by hand, or drain and reboot {name}.",
         )
 
 

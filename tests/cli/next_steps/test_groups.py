@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.groups.resources.state_machine import TERMINATE_RETRY_MS
 from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.facts.serving import CheckFails, ResourceNotServing
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY
@@ -380,3 +381,19 @@ def test_a_type_whose_new_version_is_refused(user):
     user.access.package_types = [installed]
     user.access.report(ReportMissingTypes(node=1, types=(), faults={"bob's type": _difference(registered, installed)}))
     user.inspect("type-unusable", "gives Path another kind", "cluster type", exits=(2,))
+
+
+def test_a_resource_that_cannot_be_stopped_is_deleted_only_after_it_has_stopped(user):
+    user.create()
+    resource = user.world.resource(SERVER)
+    user.world.behaviour.unkillable.add(resource)
+    user.world.fail_resource(SERVER)
+    user.wait()
+
+    user.run("cluster resource delete {server} --force", exits=None)
+
+    assert resource in user.world.config.resources
+    user.world.behaviour.unkillable.clear()
+    user.wait(2 * TERMINATE_RETRY_MS)
+    user.run("cluster resource delete {server} --force")
+    assert resource not in user.world.config.resources
