@@ -91,7 +91,7 @@ class Handle:
     def end_run(self) -> None:
         pass
 
-    still_busy = wait_for_exits = kill_given_up = end_run
+    begin_stop = still_busy = wait_for_exits = kill_given_up = end_run
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         return ()
