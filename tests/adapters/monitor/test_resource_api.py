@@ -350,7 +350,7 @@ def test_a_pending_timeout_changed_while_online_applies_to_the_stop(driver: Driv
 
 def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: Path) -> None:
     """Offline gets its own timeout however long that takes, and a failure is only logged. Terminate skips the
-    preparation.
+    preparation, even where ``offline`` has to stand in for it.
     """
     store = script(
         tmp_path,
@@ -377,7 +377,7 @@ def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: P
     assert ResourceState.ONLINE is driver.online(store).state
     driver.send(TerminateResource(resource=store.resource, epoch=1))
     driver.wait_state(store, ResourceState.OFFLINE)
-    assert not [each for each in driver.reports[already:] if isinstance(each, ResourceLogged)]
+    assert ["goes offline"] == [each.text for each in driver.reports[already:] if isinstance(each, ResourceLogged)]
 
 
 # --- Reasons ----------------------------------------------------------------------------------------------------------

@@ -19,7 +19,7 @@ def has_empty_offline(script: Script) -> bool:
 
 def is_stopped_only_by_offline(script: Script) -> bool:
     """Return whether neither ``terminate`` nor the kill of the resource's processes can stop the service."""
-    return does_nothing(script, "terminate") and not _has_own_processes(script)
+    return does_nothing(script, "terminate") and not does_nothing(script, "offline") and not _has_own_processes(script)
 
 
 def _has_own_processes(script: Script) -> bool:
