@@ -47,7 +47,7 @@ def test_one_of_two_nodes_continues_alone(nodes: list[Host]) -> None:
     first, second, _ = nodes
     first.sh("cluster node evict node3 --force")
     second.sh("systemctl start clussvc")
-    wait(lambda: "votes: 2, needed: 2" in first.sh("cluster status || true"), "both nodes vote")
+    wait(lambda: "2 of 2 votes, 2 needed" in first.sh("cluster status || true"), "both nodes vote")
     second.sh("systemctl kill --signal=STOP clussvc")
     try:
         follow(first, "cluster node start")
