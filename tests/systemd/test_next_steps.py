@@ -48,8 +48,7 @@ def test_one_of_two_nodes_continues_alone(nodes: list[Host]) -> None:
     first.sh("cluster node evict node3 --force")
     second.sh("systemctl start clussvc")
     wait(lambda: "2 of 2 votes, 2 needed" in first.sh("cluster status || true"), "both nodes vote")
-    second.sh("systemctl kill --signal=STOP clussvc")
-    try:
-        follow(first, "cluster node start")
-    finally:
-        second.sh("systemctl kill --signal=KILL clussvc")
+    # A frozen service keeps its connections, and status suggests no forced start beside a node that may be alive.
+    second.sh("systemctl kill --signal=KILL clussvc; systemctl stop clussvc")
+
+    follow(first, "cluster node start")
