@@ -53,6 +53,7 @@ from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, outcome_unknown, severities_from
+from clussvc.model.states import NodeState
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.waits import LONGEST_WAITS
 
@@ -276,11 +277,19 @@ def _require_name(client: ClusterClient, name: str, directory: Path, call_timeou
 
 
 def _other_local_node(client: ClusterClient, cluster: str, node: NodeRow, call_timeout_s: float) -> ClusterClient:
-    """Return a client of another node of this machine's cluster. Without a certificate, the local service stands in."""
+    """Return a client of another node of this machine's cluster.
+
+    Without a certificate, the local service stands in, but only for a node that it knows to be running.
+    """
     directory = certificate_folder(cluster)
     if (directory / CERTIFICATE_FILES["certificate"]).is_file():
         client.close()
         return _connect_to_node(node, directory, call_timeout_s)
+    if node["state"] in (NodeState.DOWN.value, NodeState.UNKNOWN.value):
+        client.close()
+        template = "Node {name} is {state}, so nothing was done. Name the cluster {cluster!r} to use any of its nodes."
+        state = "down" if node["state"] == NodeState.DOWN.value else "not known to be running"
+        raise ClusterError("cannot-connect", Message(template, name=node["name"], state=state, cluster=cluster))
     client.meant_node = node["name"]
     client.notes.append(f"The local node answers in place of {node['name']}, because {directory} has no certificate.")
     return client

@@ -16,6 +16,7 @@ from clussvc.admin.list_values import HEADER_LIST, items_of, resolve_document_fo
 from clussvc.api.support.arguments import Assigned
 from clussvc.model import reports
 from clussvc.model.config import Config
+from clussvc.model.messages import quoted
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import Group
@@ -34,6 +35,7 @@ from clussvc.model.settings import parse_profile
 from clussvc.model.user_input import units
 from clussvc.model.user_input.channel_settings import HEADERS
 from clussvc.model.user_input.units import FLAGS
+from clussvc.model.user_input.windows_scripts import porting_advice
 
 _KINDS = {
     "dword": "D",
@@ -158,12 +160,14 @@ def _whole_changes(
         value = with_secrets_kept(_value(one, kind), present.get(name), whole=secret)
         if value is None:
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
-        quoted = "the value" if secret else repr(one.text)
+        shown = "the value" if secret else quoted(one.text)
         if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
-            reason = f"{quoted} is a Windows path; give a Linux path, such as /usr/local/lib/x"
+            reason = f"{shown} is a Windows path; give a Linux path, such as /usr/local/lib/x"
+            if name == "ScriptFilepath" and (advice := porting_advice(value)):
+                reason = f"{reason}. {advice}"
             return reports.bad_property(owner, name, reason)
         if kind == "D" and not isinstance(value, int):
-            return reports.bad_property(owner, name, f"it must be a number, and {quoted} is not")
+            return reports.bad_property(owner, name, f"it must be a number, and {shown} is not")
         changes[name] = named_items.without_comments(name, value) if declared else value
     return changes
 

@@ -16,6 +16,27 @@ ALIASES: Final[Mapping[str, str]] = {
 }
 """The stored name for each alias. Aliases are public: an entry is never removed."""
 
+TYPE_SUBSTITUTES: Final[Mapping[str, tuple[str, ...]]] = {
+    "Distributed Transaction Coordinator": ("MSDTC",),
+    "File Share": ("Distributed File System",),
+    "Generic Service": (
+        "IIS Server Instance",
+        "IIS Virtual Root",
+        "iSCSI Target Server",
+        "Microsoft iSNS",
+        "NNTP Server Instance",
+        "SMTP Server Instance",
+        "Time Service",
+    ),
+    "Message Queuing": ("MSMQ", "Microsoft Message Queue Server"),
+    "Message Trigger": ("MSMQ Triggers", "MSMQTriggers"),
+    "Mirrored Disk": ("Storage Replica",),
+    "NFS Share": ("Network File System",),
+    "Scheduled Task": ("Task Scheduler", "Volume Shadow Copy Service Task"),
+    "Virtual Machine": ("Virtual Machine Configuration",),
+}
+"""The Windows types that each built-in type replaces. They are no aliases, because their properties differ."""
+
 
 def resolve_alias(name: str, existing: Container[str] = ()) -> str:
     """Return the stored name for an alias, ignoring case. Any other name is returned unchanged.
@@ -26,6 +47,14 @@ def resolve_alias(name: str, existing: Container[str] = ()) -> str:
     if folded in existing:
         return name
     return next((stored for alias, stored in ALIASES.items() if alias.casefold() == folded), name)
+
+
+def type_substitute(name: str) -> str:
+    """Return the built-in type that replaces a type of Windows, or an empty string."""
+    for substitute, windows_names in TYPE_SUBSTITUTES.items():
+        if name.casefold() in map(str.casefold, windows_names):
+            return substitute
+    return ""
 
 
 def aliases_of(stored_name: str) -> list[str]:

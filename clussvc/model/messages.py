@@ -100,13 +100,20 @@ def fill(template: str, fields: Mapping[str, object], nested: Callable[[str], It
         value = NOTHING_CHANGED if name == "unchanged" else fields[name]
         for piece in value.pieces() if isinstance(value, Listed) else (value,):
             if conversion:
-                yield repr(piece)
+                yield quoted(piece)
             elif isinstance(piece, Message):
                 yield from nested(piece)
             elif isinstance(piece, Suggestion | Flag | Outcome):
                 yield piece
             else:
                 yield format(piece, specification or "")
+
+
+def quoted(value: object) -> str:
+    """Return a value in quotes. Unlike ``repr``, it keeps the backslashes of printable text as they were typed."""
+    if isinstance(value, str) and "\\" in value and value.isprintable():
+        return f"'{value}'"
+    return repr(value)
 
 
 def encodable(value: object) -> object:

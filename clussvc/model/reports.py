@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.model.aliases import type_substitute
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.model.win32 import Win32
@@ -119,7 +120,15 @@ def type_not_found(name: str, known: Iterable[str], *, installed: bool = False) 
     """The cluster has no resource type of that name. ``installed`` means that the type is installed on the queried node
     but not registered.
     """
-    message = Message("There is no resource type {name!r}; the types are: {known}.", name=name, known=_listed(known))
+    names = list(known)
+    message = Message("There is no resource type {name!r}; the types are: {known}.", name=name, known=_listed(names))
+    if (substitute := type_substitute(name)) in names:
+        message = Message(
+            "There is no resource type {name!r}. Use {substitute!r}, which replaces this type of Windows but has other"
+            " properties.",
+            name=name,
+            substitute=substitute,
+        )
     if installed:
         message = Message(
             "The resource type {name!r} is installed on this node but not registered in the cluster. Register it with:"
@@ -460,14 +469,14 @@ def fence_device_not_found(name: str) -> Report:
     )
 
 
-def network_not_found(name: str) -> Report:
+def network_not_found(name: str, known: Iterable[str]) -> Report:
     """No network has that name."""
     return Report.of(
         "network-not-found",
         Win32.NETWORK_NOT_FOUND,
-        "There is no network {name!r}; '{command}' lists them.",
+        "There is no network {name!r}; the networks are: {known}.",
         name=name,
-        command=Suggestion("network list"),
+        known=_listed(known),
     )
 
 

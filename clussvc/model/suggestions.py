@@ -33,7 +33,6 @@ COMMANDS: Final = {
     "group move": ("{0} {1}", "group {0} /moveto:{1}"),
     "group start": ("{0}", "group {0} /online"),
     "group stop": ("{0}", "group {0} /offline"),
-    "network list": ("", "network"),
     "node add": ("{0}", "/addnodes:{0}"),
     "node clear-quarantine": ("{0}", "node {0} /clearquarantine"),
     "node confirm-down": ("{0} --force", "node {0} /confirmdown"),

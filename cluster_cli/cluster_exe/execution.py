@@ -138,7 +138,9 @@ def _outcome(invocation: Invocation, session: Session) -> screen.Screen | Report
         report = report_of(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
         return with_outcome_advice(report, session.request)
-    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
+    target = session.target or ""
+    may_be_object = report.code == "unknown-cluster" and invocation.object == "cluster" and target.isalpha()
+    if may_be_object and (near := suggestion(target, OBJECT_KEYWORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
 

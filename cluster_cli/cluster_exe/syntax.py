@@ -27,6 +27,8 @@ from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.cluster_exe.spec import Argument, Invocation, ObjectSpec, Option, OptionSpec
 from cluster_cli.commands import DERIVED, SUBJECTS, installed_subjects, is_derived
 
+NO_NODE_RENAME = "A node cannot be renamed. Stop the node, evict it, and add it again under the new name."
+
 
 class SyntaxProblem(Exception):
     """A syntax error in the command line. ``object`` names the object whose help applies."""
@@ -214,6 +216,8 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
     if keyword == "cluster" and argument:
         return Option(name="cluster", argument=argument), 1
     found = spec.option(keyword)
+    if spec.name == "node" and keyword in ("rename", "ren"):
+        raise SyntaxProblem(NO_NODE_RENAME, spec.name)
     if found is None:
         raise SyntaxProblem(f"{spec.name} has no option {rest[0]!r}; {_option_hint(spec, keyword)}", spec.name)
     if argument is None and rest[1:2] and rest[1] in ("/?", "-?", "/help", "--help"):

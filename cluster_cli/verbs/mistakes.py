@@ -12,6 +12,7 @@ from typing import Final
 import click
 
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
+from cluster_cli.cluster_exe.syntax import NO_NODE_RENAME
 from cluster_cli.commands import SUBJECTS
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs import program
@@ -40,6 +41,8 @@ def of_refused_line(words: Sequence[str]) -> str:
     if not isinstance(line.command, click.Group) or not line.rest[1:]:
         return ""
     subject, verbs, (first, second) = line.command.name or "", line.command.commands, line.rest[:2]
+    if subject == "node" and first == "rename":
+        return NO_NODE_RENAME
     if second in verbs and second != "list":
         # Further words are not repeated, because they may be secrets.
         name = f'"{first}"' if " " in first else first

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import constraint_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.candidates import CandidateHasRival
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.objects.groups import Group
@@ -50,6 +52,17 @@ def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report 
         remedy=remedy,
     )
     return Report(code="constraint-not-met", status=Win32.NODE_CANT_HOST_RESOURCE, message=message)
+
+
+def anti_affinity_notes(config: Config, group: Group, target: NodeId) -> list[str]:
+    """Return a note if an administrator sends the group to a node that its soft anti-affinity would avoid."""
+    if not group.anti_affinity or config.enforced_anti_affinity or target == group.owned:
+        return []
+    rival = Hosting.of(config).anti_affinity_conflict(group, target, started_only=True)
+    if rival is None:
+        return []
+    conflict = CandidateHasRival(node=config.node_name(target), rival=config.groups[rival].name, group=group.name)
+    return [f"{conflict}. A named node overrides AntiAffinityClassNames, so both groups would fail together."]
 
 
 def _no_successor(config: Config, group: Group) -> Report | None:

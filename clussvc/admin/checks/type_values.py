@@ -27,11 +27,12 @@ from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.messages import Message, joined, without_outcome
+from clussvc.model.messages import Listed, Message, joined, without_outcome
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
+from clussvc.model.resources.references import names_in, references_of_type
 from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_quoted_values, without_secrets
@@ -199,11 +200,24 @@ def _objection(
     named = ", ".join(wrong)[:255]
     reason = "; ".join(problem.removeprefix(f"{named}: ") for problem in problems)
     reason = without_quoted_values(reason, _secret_values(config, resource))
+    if _has_unknown_network(config, resource, wrong):
+        networks = Listed((network.name for network in config.all_networks), limit=12)
+        reason = Message("{reason}; the cluster networks are: {known}", reason=reason, known=networks)
     stored = access.config().resources.get(resource.id)
     advice = _quoting_hint(info, resource, stored, wrong)
     if advice:
         reason = Message("{reason}{shell_advice}", reason=reason, shell_advice=advice)
     return bad_property(owner, named, reason), remarks
+
+
+def _has_unknown_network(config: Config, resource: Resource, names: Sequence[str]) -> bool:
+    """Return whether one of these properties can name a cluster network, and has another value."""
+    for reference in references_of_type(type_of(config, resource)):
+        if reference.refers_to == "network" and reference.name in names:
+            networks = names_in(resource.private.get(reference.name), reference)
+            if not all(map(config.network_named, networks)):
+                return True
+    return False
 
 
 def _narrower_refusal(config: Config, resource: Resource, names: Sequence[str]) -> Report | None:

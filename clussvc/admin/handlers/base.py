@@ -378,7 +378,7 @@ class Handler:
         """Return the network with that name."""
         found = resolve_name(name, self.config.network_named, self.config.all_networks)
         if found is None:
-            raise Refused(reports.network_not_found(name))
+            raise Refused(reports.network_not_found(name, (network.name for network in self.config.all_networks)))
         return found
 
     def renaming(self, kind: str, referent: Referent, new_name: str) -> Update:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
-from clussvc.admin.checks.constraints import move_refusal, online_on_node
+from clussvc.admin.checks.constraints import anti_affinity_notes, move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.paths.implied_requests import keeping_blocked_offline
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
@@ -143,6 +143,8 @@ class GroupHandler(Handler):
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
             raise Refused(refusal)
         raise_if_refused(move_refusal(self.config, group, target))
+        if target is not None:
+            self.notes += anti_affinity_notes(self.config, group, target)
         if target is not None and target == group.owned and group.move is None:
             self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
             self.notes += failback_despite_request(self.config, group)
@@ -166,6 +168,7 @@ class GroupHandler(Handler):
             )
         raise_if_refused(target_refusal(self.config, group, node.id, online=True))
         raise_if_refused(move_refusal(self.config, group, node.id))
+        self.notes += anti_affinity_notes(self.config, group, node.id)
         if node.id == group.owned and group.move is None:
             self.notes += failback_despite_request(self.config, group)
         return online_on_node(self.config, group, node.id)

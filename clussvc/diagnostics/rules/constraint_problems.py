@@ -20,7 +20,7 @@ from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.state.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.state.constraints.feasibility import infeasibility, unlimited_uses
 
-_REBALANCE = advice("Once another node is available, preview the moves with:", "rebalance", {"dry-run": True})
+_REBALANCE = advice("Move a group to a node that can take it. To preview such moves:", "rebalance", {"dry-run": True})
 
 
 def waiting_problem(snapshot: Snapshot, group: Group) -> Problem | None:

@@ -258,7 +258,9 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
 )
 
 NODE_PROPERTIES: tuple[PropertyDef, ...] = (
-    _name("NodeName"),
+    _name("NodeName")._replace(
+        doc="The name with which the node joined. To change it, evict the node and add it again."
+    ),
     _DESCRIPTION,
     _texts("Limits", "limits", "The node's capacity, such as slots=1,memory=64. Other names are unlimited."),
     PropertyDef(name="Site", kind="S", attribute="site", doc="The node's data centre, room or zone."),

@@ -18,6 +18,7 @@ from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
 
 from clussvc.model.facts.fact import masked_fact
+from clussvc.model.messages import quoted
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
 from clussvc.model.security.file_secrets import passwords_in, texts_of_file
@@ -192,7 +193,7 @@ def without_quoted_values(problem: str, secrets: Iterable[PropertyValue]) -> str
         if isinstance(value, int):
             masked = re.sub(rf"(?<![\w.]){value}(?!\w|\.[\d.])", repr(MASK), masked)
         elif value:
-            masked = masked.replace(repr(value), repr(MASK))
+            masked = masked.replace(repr(value), repr(MASK)).replace(quoted(value), repr(MASK))
     return problem if masked == problem else masked
 
 

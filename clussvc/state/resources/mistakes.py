@@ -55,7 +55,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
     else:
         found = [
             *setting_problems(config, owner, private),
-            *(_of_group(config, owner) if isinstance(owner, Group) else ()),
+            *(_of_group(config, owner, wanted or ()) if isinstance(owner, Group) else ()),
         ]
     if isinstance(owner, Config) and owner.time_zone:
         found += _of_time_zone(owner, wanted or ())
@@ -142,8 +142,14 @@ def _of_time_zone(config: Config, being_set: Collection[str]) -> Iterator[Settin
         yield SettingProblem(name="UtcOffsetMinutes", reason="it has no effect while TimeZone is set", certain=False)
 
 
-def _of_group(config: Config, group: Group) -> Iterator[SettingProblem]:
+def _of_group(config: Config, group: Group, being_set: Collection[str]) -> Iterator[SettingProblem]:
     given = (group.failback_window_start_h >= 0, group.failback_window_end_h >= 0)
+    if all(given) and group.failback_window_start_h == group.failback_window_end_h:
+        reason = (
+            "the window would start and end at the same hour; set two different hours in one command, or both to -1"
+            " to allow failback at any time"
+        )
+        yield SettingProblem(name=_WINDOW[_WINDOW[1].casefold() in being_set], reason=reason)
     if all(given) and config.utc_offset_min and not config.time_zone:
         reason = "it does not follow daylight saving time until the cluster's property TimeZone is set"
         yield SettingProblem(name=_WINDOW[0], reason=reason, certain=False)

@@ -9,7 +9,7 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
-from clussvc.model.messages import Message
+from clussvc.model.messages import Message, quoted
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import DWORD_MAX
 
@@ -105,7 +105,7 @@ def _check_interface(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
 def check_absolute(values: Mapping[str, PropertyValue], *names: str) -> tuple[str, ...]:
     """Check that these properties, if set, are absolute paths. A monitor has no meaningful working directory."""
     return tuple(
-        f"{name} is {values[name]!r}; give an absolute path"
+        f"{name} is {quoted(values[name])}; give an absolute path"
         for name in names
         if values.get(name) and not str(values[name]).startswith("/")
     )

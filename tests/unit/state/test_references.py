@@ -11,9 +11,10 @@ from clussvc.model.objects.resources import ReloadFailure
 from clussvc.model.resources.references import references_of_type
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.state.constraints.conditions import unmet_condition
 from clussvc.state.references import reference_ids
 from clussvc.state.result import with_resources
-from clussvc.state.updates import CreateResource, RegisterType, Rename, SetGroupProperties
+from clussvc.state.updates import CreateResource, RegisterType, Rename, SetGroupProperties, SetNodeAttributes
 from tests.unit.state.world import APP, SITE, SQL, WEB, parallel_nodes
 
 WATCHER = TypeDeclaration(
@@ -72,6 +73,17 @@ def test_the_values_with_which_a_resource_still_runs_follow(world):
     after = world.do(Rename(kind="group", id=WEB, name="SHOP")).resource("watcher")
 
     assert {"Groups": ("SHOP",), "Lan": None} == after.pinned == after.replaced == after.reload_failure.last_good
+
+
+def test_node_conditions_select_the_same_nodes_after_a_rename(world):
+    """A condition tests an attribute, whose value is plain text even if it resembles the node's name."""
+    world.do(
+        SetNodeAttributes(node=2, values={"host": "NODE2"}),
+        SetGroupProperties(group=SQL, common={"NodeConditions": ("host=NODE2",)}),
+        Rename(kind="node", id="2", name="B"),
+    )
+
+    assert ["B"] == [node.name for node in world.config.nodes.values() if not unmet_condition(world.group(SQL), node)]
 
 
 def test_a_resource_that_names_itself_follows(world):

@@ -37,6 +37,7 @@ from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.model.user_input.windows_scripts import porting_advice
 from clussvc.plugin.replication.replica_type import ReplicaType
 from clussvc.plugin.sdk import paths
 from clussvc.plugin.sdk.validation import TRIAL_ID, as_own_problems, as_problems
@@ -258,14 +259,17 @@ class GenericScript(ReplicaType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the path is absolute, and call the script's ``check`` if this node has the file.
 
-        A missing file is no error, because this node may not be a possible owner.
+        A missing file is no error, because this node may not be a possible owner. A script for Windows is one.
         """
+        path = str(values.get("ScriptFilepath") or "")
+        advice = porting_advice(path)
+        unported = (f"ScriptFilepath: {advice}",) if advice else ()
         if problems := check_absolute(values, "ScriptFilepath"):
-            return problems
+            return unported or problems
         try:
-            script = load_script(str(values.get("ScriptFilepath") or ""))
+            script = load_script(path)
         except ClusterError:
-            return ()
+            return unported
         return fatal_mistakes(script) or cls._call_check(script.functions, "check", values)
 
     @classmethod

@@ -63,7 +63,7 @@ TEXT_LENGTH_MAX = 255
 def find_network(config: Config, network: NetworkId) -> Network | Report:
     """Return the network, or a not-found refusal."""
     found = next((each for each in config.all_networks if each.id == network), None)
-    return found or network_not_found(network)
+    return found or network_not_found(network, (known.name for known in config.all_networks))
 
 
 def with_network(config: Config, network: Network) -> Config:
