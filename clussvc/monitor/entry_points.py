@@ -19,6 +19,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.resources.details import Started
 from clussvc.model.facts.resources.suspension import StepFailed
+from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
 from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.replicas import ReplicaStatus
@@ -94,6 +95,7 @@ class EntryPoints:
         pool: CallPool,
         checkpoints: CheckpointManager,
         *,
+        await_crash_cleanup: Callable[[ResourceId], None],
         can_freeze: Callable[[], bool],
     ) -> None:
         self._can_freeze = can_freeze
@@ -101,6 +103,7 @@ class EntryPoints:
         self._checkpoints = checkpoints
         self._undo_log = undo_log
         self._started = started
+        self._await_crash_cleanup = await_crash_cleanup
         self._pool = pool
 
     def open(self, slot: ResourceSlot) -> TypeInstance:
@@ -500,6 +503,7 @@ class EntryPoints:
 
     def undo_record(self, slot: ResourceSlot) -> None:
         """Undo the changes in the resource's undo record, if it has one."""
+        self._await_crash_cleanup(slot.spec.resource)  # Two cleanups of one record would disturb each other.
         record = self._undo_log.read(slot.spec.resource)
         if record is not None:
             self._catalogue.clean(record.type, record.made, slot.handle)

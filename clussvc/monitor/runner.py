@@ -171,6 +171,7 @@ class ResourceMonitor(HandleSink):
             self._started,
             self._pool,
             self._checkpoints,
+            await_crash_cleanup=lambda resource: self._crash_cleanup.await_attempt(resource),
             can_freeze=lambda: not self._cgroups.freezer_problem,
         )
         self._outputs = Outputs(run_directory)

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.pool import Call, CallKind, CallPool
 from clussvc.monitor.entry_points import TERMINATE_RETRY_WINDOW_MS, retry_until_known
@@ -79,9 +80,26 @@ class CrashCleanup:
 
     def wait(self, limit_ms: int) -> set[ResourceId]:
         """Wait until each cleanup has succeeded or failed once since ``undo``. Returns the unfinished resources."""
+        return self._wait_while(lambda: any(not cleanup.problem for cleanup in self._busy.values()), limit_ms)
+
+    def await_attempt(self, resource: ResourceId) -> None:
+        """Wait for a resource's cleanup, if it has one. Raises ClusterError unless the present attempt succeeds."""
+        with self._changed:
+            if resource not in self._busy:
+                return
+            self._busy[resource].problem = ""
+            self._changed.notify_all()
+
+        def is_trying() -> bool:
+            return resource in self._busy and not self._busy[resource].problem
+
+        if resource in self._wait_while(is_trying, CLEANUP_TIMEOUT_MS):
+            raise ClusterError("not-undone", "the leftovers of an earlier resource monitor are still being cleaned up")
+
+    def _wait_while(self, condition: Callable[[], bool], limit_ms: int) -> set[ResourceId]:
         countdown = Countdown(limit_ms)
         with self._changed:
-            while any(not each.problem for each in self._busy.values()) and not countdown.is_over():
+            while condition() and not countdown.is_over():
                 self._changed.wait(countdown.next_wait_s())
             return set(self._busy)
 

@@ -20,6 +20,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.states import ResourceState
 from tests.adapters.resources.conftest import Driver, spec
+from tests.waiting import wait_until
 
 SLOW = """
 import os, subprocess
@@ -39,8 +40,12 @@ class Slow(ResourceType):
     def looks_alive(self):
         return True
     is_alive = looks_alive
+    def terminate(self):
+        open(self.resource.properties["Go"] + ".terminated", "w").close()
     @classmethod
     def clean(cls, record):
+        with open(record["go"] + ".attempts", "a") as attempts:
+            attempts.write("x")
         if os.path.exists(record["go"] + ".fails"):
             os.unlink(record["go"] + ".fails")
             raise RuntimeError("not today")
@@ -85,10 +90,12 @@ def test_a_slow_cleanup_does_not_delay_other_resources(tmp_path: Path) -> None:
 
         # A complete termination waits for the cleanup in progress and does not disturb it.
         driver.send(TerminateEverything(ticket=8, why="all of it"))
+        wait_until(Path(f"{go}.terminated").exists, "the inherited resource is terminated")
         go.touch()
         assert EverythingTerminated(ticket=8) == driver.wait(EverythingTerminated)
         told = [report.trouble for report in driver.reports if isinstance(report, CrashCleanupFinished)]
         assert ["RuntimeError: not today", ""] == told
+        assert "xx" == Path(f"{go}.attempts").read_text()
         assert ResourceState.ONLINE is driver.online(slow, epoch=2).state
     finally:
         driver.finish()

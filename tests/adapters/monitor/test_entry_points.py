@@ -100,7 +100,15 @@ class Handle:
 def driven(folder: Path, service: Service, **properties: object) -> tuple[EntryPoints, ResourceSlot]:
     pool = CallPool(lambda call, outcome: None, ActiveCalls(folder / "calls"))
     checkpoints = CheckpointManager(folder, lambda *_: None, bytes)
-    entry = EntryPoints(service, UndoLog(folder), StartedResources(folder), pool, checkpoints, can_freeze=lambda: True)
+    entry = EntryPoints(
+        service,
+        UndoLog(folder),
+        StartedResources(folder),
+        pool,
+        checkpoints,
+        await_crash_cleanup=lambda _: None,
+        can_freeze=lambda: True,
+    )
     return entry, ResourceSlot(spec=spec("svc", "fake"), handle=Handle(**properties), instance=service)
 
 
