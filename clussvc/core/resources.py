@@ -47,6 +47,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import NodePhase, ResourceState
+from clussvc.quorum.membership.common_time import CommonTime
 from clussvc.state.notice_queue import NoticeQueue
 from clussvc.state.resources.checkpoints import is_checkpoint
 from clussvc.state.updates import (
@@ -106,6 +107,7 @@ class LocalResources:
         self.groups = OwnedGroups(context.node, self._failures, self.suspended)
         self._properties = PropertyChanges()
         self._sync_sets = SyncSetProposals(context.node)
+        self._common_time = CommonTime()
         self._notices = NoticeQueue(context.node)
         self.autonomy = Autonomy(context, self.monitors, self._notices)
         self.serving = ServingReports(context)
@@ -272,7 +274,14 @@ class LocalResources:
         context = self._context
         self.lease_until_ms = until_ms
         stopping = context.phase is NodePhase.STOPPING
-        context.actions += self.monitors.extend_leases(until_ms, context.timing, context.now_ms, stopping=stopping)
+        context.actions += self.monitors.extend_leases(
+            until_ms, context.timing, context.now_ms, stopping=stopping, common_time_ms=self._common_time_ms
+        )
+
+    def _common_time_ms(self) -> int:
+        context = self._context
+        assert context.config is not None
+        return self._common_time.read_ms(context.config, context.table, context.now_ms)
 
     def notify_network_healed(self) -> None:
         """Have a member's resources announce themselves if a peer has become reachable again."""

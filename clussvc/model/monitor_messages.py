@@ -242,6 +242,10 @@ class LeaseExtended:
     """The time allowed for terminating everything after that, under the current timing. 0 keeps the previous value."""
     pause_ms: int = 0
     """The pause of a machine that the current timing tolerates; see ``Waits``. 0 keeps the previous value."""
+    heartbeat_ms: int = 0
+    """The heartbeat interval of the current timing. It comes with ``pause_ms``."""
+    common_time_ms: int = 0
+    """See :mod:`clussvc.quorum.membership.common_time`. It comes with ``pause_ms``."""
 
 
 @tagged("TerminateEverything")

@@ -61,7 +61,8 @@ class Timing:
 
         When a pause begins, the newest acknowledged heartbeat may be two intervals old.
         """
-        return Waits(pause_ms=self.lease_ms - 5 * self.heartbeat_interval_ms // 2)
+        interval_ms = self.heartbeat_interval_ms
+        return Waits(pause_ms=self.lease_ms - 5 * interval_ms // 2, heartbeat_ms=interval_ms)
 
     def silence_ms(self) -> int:
         """Return the time after which an unreachable node has stopped its resources or starts to self-fence.

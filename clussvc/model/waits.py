@@ -13,6 +13,7 @@ from clussvc.model.properties.constants import LEASE_MS_RANGE
 _PEER_REPLY_MS: Final = 3_000
 _COMMIT_MS: Final = 8_000
 _RELAY_MS: Final = 2_000
+_CONNECT_MS: Final = 400
 _REPLICA_REPLY_MS: Final = 450
 _REPLICA_MS_MIN: Final = 700
 
@@ -22,6 +23,8 @@ class Waits(NamedTuple):  # Every command imports this, and a dataclass would sl
 
     pause_ms: int = 0
     """The longest pause of a machine that does not cost its lease."""
+    heartbeat_ms: int = 0
+    """The interval of heartbeats."""
 
     @property
     def peer_reply_ms(self) -> int:
@@ -42,6 +45,11 @@ class Waits(NamedTuple):  # Every command imports this, and a dataclass would sl
     def replica_ms(self) -> int:
         """The default of ``ReplicaTimeout``: how long a connected replica may leave writes unacknowledged."""
         return max(self.outlasting_ms(_REPLICA_REPLY_MS), _REPLICA_MS_MIN)
+
+    @property
+    def connect_ms(self) -> int:
+        """How long a replica may take to connect to a new primary, by ``Resource.common_time_ms``."""
+        return _CONNECT_MS + 2 * self.heartbeat_ms
 
     def outlasting_ms(self, usual_ms: int) -> int:
         """Return the timeout for a step that takes at most ``usual_ms`` while no node stalls."""

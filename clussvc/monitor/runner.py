@@ -500,7 +500,10 @@ class ResourceMonitor(HandleSink):
         return (self._shared_lease.budget_ms if self._shared_lease is not None else 0) or BUDGET_MS_DEFAULT
 
     def waits(self) -> Waits:
-        return Waits(pause_ms=self._shared_lease.pause_ms if self._shared_lease is not None else 0)
+        return self._shared_lease.waits if self._shared_lease is not None else Waits()
+
+    def common_time_ms(self) -> int:
+        return self._shared_lease.common_time_ms if self._shared_lease is not None else 0
 
     def lease_overdue_ms(self) -> int:
         return self._deadman.overdue_ms()

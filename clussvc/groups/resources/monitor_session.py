@@ -363,7 +363,9 @@ class MonitorSession:
         monitor.may_run |= isinstance(command, ResumeResource)
         return CommandMonitor(monitor=name, command=command)
 
-    def extend_leases(self, until_ms: int, timing: Timing, now_ms: int, *, stopping: bool) -> list[CommandMonitor]:
+    def extend_leases(
+        self, until_ms: int, timing: Timing, now_ms: int, *, stopping: bool, common_time_ms: Callable[[], int]
+    ) -> list[CommandMonitor]:
         """Return commands that move each deadman's deadline along with the lease. Small steps are skipped.
 
         A node that stops cleanly keeps its quorum while its monitors terminate what is left. Their leases are extended
@@ -380,7 +382,11 @@ class MonitorSession:
             if until_ms >= monitor.fed_until_ms + least_ms:
                 monitor.fed_until_ms = until_ms
                 extended = LeaseExtended(
-                    until_ms=until_ms, budget_ms=timing.release_budget_ms, pause_ms=timing.waits.pause_ms
+                    until_ms=until_ms,
+                    budget_ms=timing.release_budget_ms,
+                    pause_ms=timing.waits.pause_ms,
+                    heartbeat_ms=timing.heartbeat_interval_ms,
+                    common_time_ms=common_time_ms(),
                 )
                 fed.append(CommandMonitor(monitor=monitor.name, command=extended))
         return fed

@@ -111,9 +111,7 @@ class MonitorSupervisor:
     def send(self, name: str, command: MonitorCommand) -> None:
         """Send a command to a monitor, if it exists. Monitors get their times on CLOCK_BOOTTIME."""
         if isinstance(command, LeaseExtended):
-            command = LeaseExtended(
-                until_ms=command.until_ms + boottime_lead_ms(), budget_ms=command.budget_ms, pause_ms=command.pause_ms
-            )
+            command = replace(command, until_ms=command.until_ms + boottime_lead_ms())
         client = self._clients.get(name)
         if client is not None:
             client.send(command)

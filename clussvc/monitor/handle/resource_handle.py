@@ -441,6 +441,10 @@ class ResourceHandle:
         return self._sink.waits()
 
     @property
+    def common_time_ms(self) -> int:
+        return self._sink.common_time_ms()
+
+    @property
     def lease_overdue_ms(self) -> int:
         return self._sink.lease_overdue_ms()
 

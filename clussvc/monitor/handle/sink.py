@@ -31,6 +31,9 @@ class HandleSink(Protocol):
     def lease_runs(self) -> bool:
         """Return whether the node holds its lease."""
 
+    def common_time_ms(self) -> int:
+        """See ``Resource.common_time_ms``."""
+
     def lease_overdue_ms(self) -> int:
         """Return how long ago the lease expired; 0 while it runs."""
 

@@ -39,6 +39,7 @@ from clussvc.model.monitor_messages import (
     MonitorReport,
     TerminateEverything,
 )
+from clussvc.model.waits import Waits
 from clussvc.plugin.monitor_link.active_calls import read_active_calls
 from clussvc.plugin.monitor_link.hang_watch import HangWatch
 from clussvc.plugin.monitor_link.lease_shm import SharedLease, make_lease_memory
@@ -320,7 +321,8 @@ class _MonitorProcess:
             if lease.budget_ms:
                 self._shared_lease.budget_ms = lease.budget_ms
             if lease.pause_ms:
-                self._shared_lease.pause_ms = lease.pause_ms
+                self._shared_lease.waits = Waits(pause_ms=lease.pause_ms, heartbeat_ms=lease.heartbeat_ms)
+                self._shared_lease.common_time_ms = lease.common_time_ms
             self._shared_lease.write(self._gaps, until_ms)
         return not gap and not shorter
 

@@ -18,6 +18,7 @@ import mmap
 import os
 from typing import Final
 
+from clussvc.model.waits import Waits
 from clussvc.system.clock import boottime_lead_ms, steady_ms
 from clussvc.system.syscalls import boottime_ms, memfd_create
 
@@ -38,6 +39,8 @@ class SharedLease:
         self._released = ctypes.c_int64.from_buffer(memory, 32)
         self._sysrq = ctypes.c_bool.from_buffer(memory, 40)
         self._pause = ctypes.c_uint64.from_buffer(memory, 48)
+        self._heartbeat = ctypes.c_uint64.from_buffer(memory, 56)
+        self._common_time = ctypes.c_uint64.from_buffer(memory, 64)
 
     def write(self, gaps: int, until_ms: int) -> None:
         """Store the expiry (CLOCK_BOOTTIME) and the number of gaps so far (modulo 65536)."""
@@ -76,13 +79,23 @@ class SharedLease:
         self._budget.value = max(value, 0)
 
     @property
-    def pause_ms(self) -> int:
-        """The pause of a machine that the timing profile tolerates. 0 until it has been set."""
-        return self._pause.value
+    def waits(self) -> Waits:
+        """The timeouts of the timing profile."""
+        return Waits(pause_ms=self._pause.value, heartbeat_ms=self._heartbeat.value)
 
-    @pause_ms.setter
-    def pause_ms(self, value: int) -> None:
-        self._pause.value = max(value, 0)
+    @waits.setter
+    def waits(self, value: Waits) -> None:
+        self._pause.value = max(value.pause_ms, 0)
+        self._heartbeat.value = value.heartbeat_ms
+
+    @property
+    def common_time_ms(self) -> int:
+        """See :mod:`clussvc.quorum.membership.common_time`."""
+        return self._common_time.value
+
+    @common_time_ms.setter
+    def common_time_ms(self, value: int) -> None:
+        self._common_time.value = value
 
     @property
     def uses_sysrq(self) -> bool:

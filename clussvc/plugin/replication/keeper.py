@@ -88,6 +88,8 @@ class SyncSetKeeper(ABC):
         self._is_answered = False
         """Whether the previous step was a proposal that the log has answered."""
         self._followers = ReplicaTracker(now_ms=monotonic_ms(), down=copies.down)
+        self._invited_ms = 0
+        """The common time from which the replicas could connect."""
         self._acknowledgers = Acknowledgers(acknowledgers_max) if acknowledgers_max else None
         self._spares: Names = frozenset()
         """The replicas that could be in sync, but for the limit on acknowledgers."""
@@ -167,6 +169,7 @@ class SyncSetKeeper(ABC):
     def start(self) -> None:
         """Start the keeper's thread, after ``apply_recorded_rule``."""
         self._followers.restart_clock(monotonic_ms())  # No replica could connect before now.
+        self._invited_ms = self._resource.common_time_ms
         # Clients cannot commit until the first poll finds the replicas, even if the resource is online by then.
         self._commits = CommitWatch(monotonic_ms())
         self._report_commits(Observation(written=0))
@@ -198,6 +201,7 @@ class SyncSetKeeper(ABC):
             if self._interrupted:
                 # The replicas get their usual time to reappear, from now on.
                 self._followers, self._interrupted = ReplicaTracker(now_ms=monotonic_ms()), False
+                self._invited_ms = self._resource.common_time_ms
                 self._status_at_s, self._recorded = 0.0, None
                 self._commits = CommitWatch(monotonic_ms())
                 fast_until_s = time.monotonic() + FAST_POLL_PERIOD_S
@@ -367,6 +371,7 @@ class SyncSetKeeper(ABC):
         self._distrusted &= self._counted
         if self._acknowledgers is not None:
             observed = self._acknowledgers.adjust(observed, self._rule, now_ms)
+        waits = self._resource.waits
         seen = self._followers.evaluate(
             now_ms=now_ms,
             required=self._rule.replicas,
@@ -375,7 +380,8 @@ class SyncSetKeeper(ABC):
             connecting=observed.connecting,
             written=observed.written,
             mark=self._mark,
-            stalled_ms=self._mode.stalled_ms(self._resource.waits),
+            stalled_ms=self._mode.stalled_ms(waits),
+            had_time_to_connect=self._resource.common_time_ms - self._invited_ms > waits.connect_ms,
             down=self._resource.down_nodes,
             lag_bytes_max=self._mode.lag_bytes_max,
             can_test=self.writes_markers,

@@ -236,6 +236,10 @@ class Resource(Protocol):
         """Timeouts for other nodes that follow the timing profile. Read it for each wait: the profile can change."""
 
     @property
+    def common_time_ms(self) -> int:
+        """A clock that stops while any node is paused. Use its differences for a timeout that outlasts a pause."""
+
+    @property
     def lease_overdue_ms(self) -> int:
         """How long ago the lease expired; 0 while it runs. In ``suspend``, it shows a pause of the machine."""
 

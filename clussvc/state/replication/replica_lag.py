@@ -1,8 +1,9 @@
 """Replication lag and liveness of replicas, computed for :mod:`clussvc.state.replication.sync_set`.
 
 Commits wait for the synchronous replicas, so a disconnected replica counts as lost quickly. A connected replica that
-leaves writes unacknowledged counts as lost after ``ReplicaTimeout``, or when its node is declared down. They return
-after a :mod:`.probation`.
+leaves writes unacknowledged counts as lost after ``ReplicaTimeout``, or when its node is declared down. So does one
+that has yet to connect to a new primary, unless heartbeats show sooner that no pause is the cause. They return after
+a :mod:`.probation`.
 
 This module is pure: the caller supplies the time and the positions.
 """
@@ -98,6 +99,7 @@ class ReplicaTracker:
         written: int,
         mark: int,
         stalled_ms: int,
+        had_time_to_connect: bool = False,
         lag_bytes_max: int = LAG_BYTES_MAX,
         can_test: bool = True,
         down: Collection[str] = (),
@@ -108,6 +110,7 @@ class ReplicaTracker:
         now, and ``mark`` its position when ``required`` took effect. Unless the primary ``can_test`` a replica with a
         write of its own, it is enough for a probation to have everything. ``stalled_ms`` is the effective
         ``ReplicaTimeout``. The replicas of nodes that are ``down`` are lost at once, even if they still look connected.
+        So are those that have never connected, once they ``had_time_to_connect`` while no node was paused.
         """
         confirmed = {each.name: each.confirmed for each in connected}
         reached = {each.name: each.reached for each in connected}
@@ -120,8 +123,9 @@ class ReplicaTracker:
         lost = {each.name for each in connected if self._replay_has_stalled(each, now_ms, stalled_ms)}
         for name in required | agreed | confirmed.keys():
             since_ms = now_ms - self._seen.get(name, (self._started_ms, 0))[0]
-            limit_ms = stalled_ms if name in confirmed or name in connecting else DISCONNECTED_TIMEOUT_MS
-            if name in self._down or name in down or since_ms > limit_ms:
+            is_absent = name not in confirmed and name not in connecting
+            has_left = since_ms > DISCONNECTED_TIMEOUT_MS if name in self._seen else had_time_to_connect
+            if name in self._down or name in down or since_ms > stalled_ms or (is_absent and has_left):
                 lost.add(name)
         streaming = frozenset(near - lost)
         on_probation = self._probation.update(

@@ -233,6 +233,7 @@ class World:
             excluded_nodes={},
             down_nodes=frozenset(),
             waits=Waits(),
+            common_time_ms=0,
             tell_copies=self.tell_copies,
             **dict.fromkeys(("remember", "report_event", "raise_warning", "clear_warning", "report_serving"), ignore),
         )
@@ -373,7 +374,14 @@ def test_a_clean_shutdown_records_the_position_of_a_last_poll(monkeypatch):
 
     reported = threading.Event()
     resource = Mock(
-        node_name="A", properties={}, excluded_nodes={}, down_nodes=(), waits=Waits(), may_serve=True, suspended=False
+        node_name="A",
+        properties={},
+        excluded_nodes={},
+        down_nodes=(),
+        waits=Waits(),
+        common_time_ms=0,
+        may_serve=True,
+        suspended=False,
     )
     resource.tell_standings.side_effect = lambda *_, **__: reported.set()
     alone = Alone(resource, Copies(term=1, nodes=frozenset("A")), ignore)

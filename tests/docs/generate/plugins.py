@@ -69,7 +69,7 @@ _SHOWN_CONSTRUCTORS = ("ApiObject", "ClusterError", "Failed", "Kind")
 
 _RESOURCE_MEMBERS = {
     "Identity and state": """name id group_name node_name level instance base_name reason may_serve suspended
-        suspend_left_ms lease_overdue_ms peer_addresses primary_address""",
+        suspend_left_ms common_time_ms lease_overdue_ms peer_addresses primary_address""",
     "Properties and dependencies": "properties provider providers",
     "Reporting": """log_information log_warning log_error log_output raise_warning clear_warning report_health
         report_event

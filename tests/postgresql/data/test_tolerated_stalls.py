@@ -10,7 +10,8 @@ import pytest
 
 from clussvc.model.settings import find_profile
 from cluster_cli.lab.lab import Lab
-from tests.lab.replicated_database import Database
+from tests.lab.replicated_database import MOUNT_POINT, Database
+from tests.waiting import wait_until
 
 PROFILE = "20s"
 PAUSE_S = 14.0
@@ -72,6 +73,28 @@ def test_commits_wait_for_one_paused_replica(database):
 
     # Without the replica in the synchronous set, the commit would have returned at once.
     assert waited_s > PAUSE_S - 1
+
+
+def test_a_replica_that_is_paused_during_a_promotion_stays_in_sync(database):
+    primary = database.primary
+    paused = database.lab.nodes[(primary.number + 1) % 3]
+    timeline = "select timeline_id from pg_control_checkpoint()"
+    before = database.query(primary, timeline)
+
+    thawing = pause(paused)
+    began_s = time.monotonic()
+    primary.run("sh", "-c", f"kill -KILL $(head -n 1 {MOUNT_POINT}/data/postmaster.pid)")
+    running = [node for node in database.lab.nodes if node is not paused]
+    promoted = f"{timeline} where timeline_id > {before} and not pg_is_in_recovery()"
+    wait_until(lambda: any(database.query(node, promoted) for node in running), "a server is promoted")
+    assert thawing.is_alive(), "the pause was over before the promotion"
+    successor = next(node for node in running if database.query(node, promoted))
+    database.query(successor, "create table promoted as select 1 as n")
+    waited_s = time.monotonic() - began_s
+    thawing.join()
+
+    assert waited_s > PAUSE_S - 1
+    database.wait_in_sync(*database.lab.nodes)
 
 
 def test_a_node_that_is_down_ends_the_wait_whatever_the_timeout(database):

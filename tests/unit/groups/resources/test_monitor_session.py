@@ -65,7 +65,7 @@ def monitoring():
     made = MonitorSession(leftovers=(), now_ms=0)
     assert made.start(0) == [StartMonitor(monitor="")]
     clean(made)
-    made.extend_leases(1_000, LAN, 0, stopping=False)
+    made.extend_leases(1_000, LAN, 0, stopping=False, common_time_ms=lambda: 0)
     return made
 
 
@@ -116,10 +116,12 @@ def test_leases_are_extended_in_steps(monitoring, owned):
     """A lease that is about to expire is extended at once."""
     step_ms = LAN.heartbeat_interval_ms // 2
 
-    assert monitoring.extend_leases(1_000 + step_ms - 1, LAN, 0, stopping=False) == []
-    (fed,) = monitoring.extend_leases(1_000 + step_ms, LAN, 0, stopping=False)
-    assert fed.command == LeaseExtended(until_ms=1_000 + step_ms, budget_ms=LAN.release_budget_ms, pause_ms=250)
-    assert monitoring.extend_leases(1_000 + step_ms + 1, LAN, 1_000, stopping=False)
+    assert monitoring.extend_leases(1_000 + step_ms - 1, LAN, 0, stopping=False, common_time_ms=lambda: 0) == []
+    (fed,) = monitoring.extend_leases(1_000 + step_ms, LAN, 0, stopping=False, common_time_ms=lambda: 7)
+    assert fed.command == LeaseExtended(
+        until_ms=1_000 + step_ms, budget_ms=LAN.release_budget_ms, pause_ms=250, heartbeat_ms=100, common_time_ms=7
+    )
+    assert monitoring.extend_leases(1_000 + step_ms + 1, LAN, 1_000, stopping=False, common_time_ms=lambda: 0)
 
 
 def test_an_expired_monitor_lease_is_detected_and_explained(monitoring, owned):

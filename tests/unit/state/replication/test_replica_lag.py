@@ -22,7 +22,18 @@ BOTH = frozenset("BC")
 STALLED_TIMEOUT_MS = LAN.waits.replica_ms
 
 
-def look(followers, now_ms, *, written=100, mark=0, coming=(), stalled_ms=STALLED_TIMEOUT_MS, down=(), **confirmed):
+def look(
+    followers,
+    now_ms,
+    *,
+    written=100,
+    mark=0,
+    coming=(),
+    stalled_ms=STALLED_TIMEOUT_MS,
+    down=(),
+    had_time=False,
+    **confirmed,
+):
     """Evaluate one poll at which these replicas are connected. B and C are required and agreed."""
     connected = [ReplicaConnection(name=name, confirmed=at) for name, at in confirmed.items()]
     return followers.evaluate(
@@ -34,16 +45,26 @@ def look(followers, now_ms, *, written=100, mark=0, coming=(), stalled_ms=STALLE
         written=written,
         mark=mark,
         stalled_ms=stalled_ms,
+        had_time_to_connect=had_time,
         down=down,
     )
 
 
 def test_a_disconnected_replica_is_lost_after_the_timeout():
     followers = ReplicaTracker(now_ms=0)
+    look(followers, 0, B=100, C=100)
     assert "C" not in look(followers, DISCONNECTED_TIMEOUT_MS, B=100).lost
     seen = look(followers, DISCONNECTED_TIMEOUT_MS + 1, B=100)
     assert "C" in seen.lost and "B" not in seen.lost
     assert {"B"} == seen.streaming
+
+
+def test_a_replica_that_never_connected_may_be_paused_until_heartbeats_show_otherwise():
+    followers = ReplicaTracker(now_ms=0)
+    assert "C" not in look(followers, STALLED_TIMEOUT_MS, B=100).lost
+    assert "C" in look(followers, STALLED_TIMEOUT_MS + 1, B=100).lost
+    assert "C" in look(ReplicaTracker(now_ms=0), 1, had_time=True, B=100).lost
+    assert "C" not in look(ReplicaTracker(now_ms=0), 1, had_time=True, B=100, coming={"C"}).lost
 
 
 def test_a_connecting_replica_gets_the_longer_timeout():
