@@ -89,13 +89,15 @@ def test_a_slow_cleanup_does_not_delay_other_resources(tmp_path: Path) -> None:
         assert "still being cleaned up" in driver.wait(MonitorCommandRefused).why
 
         # A complete termination waits for the cleanup in progress and does not disturb it.
+        attempts = Path(f"{go}.attempts")
+        wait_until(lambda: attempts.exists() and attempts.read_text() == "xx", "the second attempt has begun")
         driver.send(TerminateEverything(ticket=8, why="all of it"))
         wait_until(Path(f"{go}.terminated").exists, "the inherited resource is terminated")
         go.touch()
         assert EverythingTerminated(ticket=8) == driver.wait(EverythingTerminated)
         told = [report.trouble for report in driver.reports if isinstance(report, CrashCleanupFinished)]
         assert ["RuntimeError: not today", ""] == told
-        assert "xx" == Path(f"{go}.attempts").read_text()
+        assert "xx" == attempts.read_text()
         assert ResourceState.ONLINE is driver.online(slow, epoch=2).state
     finally:
         driver.finish()
