@@ -48,7 +48,13 @@ from clussvc.resources.types.postgresql.replication.takeover import RESUME, hast
 from clussvc.resources.types.postgresql.replication.unused_database import record_unused
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server import unlogged_rows
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
+from clussvc.resources.types.postgresql.server.connection import (
+    NO_LIMIT_MS,
+    SERVER_FULL,
+    KeptSession,
+    SqlSession,
+    driver_problems,
+)
 from clussvc.resources.types.postgresql.server.data_sets import make_wal_directory
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, check_server, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -154,24 +160,25 @@ class PostgreSQLPrimary(ResourceType):
         if self._standby:
             wait_for(self.resource, layout.responds, "the standby did not answer", limit_ms=NO_LIMIT_MS)
             return
+        kept = KeptSession(layout.connect)
         if not layout.has_data or origin_of(layout) is not Origin.RESTORE:
             require_current_data(self.resource, RECOVERY_TIMEOUT_MS)
             with blockers.ending_readers(self.resource, layout):
-                await_replay(self.resource, lambda: hasten_replay(layout))
+                await_replay(self.resource, lambda: hasten_replay(layout, kept))
         else:
             await_comparison(self.resource)
         copies = begin_term(self.resource)
         if not copies.nodes and not layout.has_data:
             self._make_data(layout)
         with blockers.ending_readers(self.resource, layout):
-            self._take_over(layout, copies)
+            self._take_over(layout, kept, copies)
         self._probe = WriteProbe(layout)
         self._unlogged = UnloggedTableWatch(self.resource, layout)
         self._unlogged.start()
         check_logical_slots(self.resource, layout)
 
-    def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
-        copies = self._check_data(layout, copies)
+    def _take_over(self, layout: ReplicaLayout, session: KeptSession, copies: Copies) -> None:
+        copies = self._check_data(layout, session, copies)
         first, me = not copies.nodes, self.resource.node_name
         if first or copies.history.forced:
             begin_branch(layout)
@@ -189,7 +196,7 @@ class PostgreSQLPrimary(ResourceType):
         self.resource.remember(self._record)
         self._pidfd = pidfd_open(server)
         self.resource.watch_fd(self._pidfd, self._on_exit)
-        self._sync = sync = SyncStandbyManager(self.resource, layout, copies, self._on_deposed)
+        self._sync = sync = SyncStandbyManager(self.resource, layout, session, copies, self._on_deposed)
         wait_for(
             self.resource,
             lambda: self._with_free_connection(layout, lambda: sync.query("select 1")),
@@ -197,10 +204,9 @@ class PostgreSQLPrimary(ResourceType):
             limit_ms=QUERY_TIMEOUT_MS,
             every_ms=20,
         )
-        sync.prepare()
         self._promote(layout, sync, copies, timeline)
 
-    def _check_data(self, layout: ReplicaLayout, copies: Copies) -> Copies:
+    def _check_data(self, layout: ReplicaLayout, kept: KeptSession, copies: Copies) -> Copies:
         """Wait for the local standby, and refuse to promote it unless it has what the cluster recorded."""
         me = self.resource.node_name
         if me in copies.nodes:
@@ -215,18 +221,20 @@ class PostgreSQLPrimary(ResourceType):
         restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
         while restoring and copies.history.position:
             copies = promotion.await_confirmation(self.resource, copies)
-        with self._await_standby(layout, copies, restoring=restoring) as session:
-            if restoring:
-                promotion.finish_restore(self.resource, layout, session)
-                return copies
-            session.query(RESUME)
-            if recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
-                if recorded := copies.history.position:
-                    promotion.require_position(self.resource, layout, session, recorded)
-                return copies
-        return self._check_data(layout, self.resource.tell_copies(None))
+        session = self._await_standby(layout, kept, copies, restoring=restoring)
+        if restoring:
+            promotion.finish_restore(self.resource, layout, session)
+            return copies
+        session.query(RESUME)
+        if recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
+            if recorded := copies.history.position:
+                promotion.require_position(self.resource, layout, session, recorded)
+            return copies
+        return self._check_data(layout, kept, self.resource.tell_copies(None))
 
-    def _await_standby(self, layout: ReplicaLayout, copies: Copies, *, restoring: bool) -> SqlSession:
+    def _await_standby(
+        self, layout: ReplicaLayout, kept: KeptSession, copies: Copies, *, restoring: bool
+    ) -> SqlSession:
         """Wait for a session with the local standby. Give up on a long recovery only if another node can take over."""
         resource, me, session = self.resource, self.resource.node_name, None
         others = copies.nodes - copies.down - {me, *resource.excluded_nodes}
@@ -240,7 +248,7 @@ class PostgreSQLPrimary(ResourceType):
                 state = recovery_state(layout.data)
                 progress = f" ({describe_recovery(state)})" if state else ""
                 resource.report_waiting(f"the replica on {me} to accept connections{progress}")
-            return self._with_free_connection(layout, lambda: self._standby_session(layout))
+            return self._with_free_connection(layout, lambda: self._standby_session(layout, kept))
 
         problem = f"the replica on {me} must be online, but its server did not accept connections"
         if restoring or others:
@@ -278,7 +286,7 @@ class PostgreSQLPrimary(ResourceType):
         with unlogged_rows.restoring(self.resource, layout):
             skipped = fill_gaps(layout.data, timeline, lambda name, text: layout.write(f"data/pg_wal/{name}", text))
             layout.clear_standby_mark()
-            sync.query("select pg_promote(false)")
+            sync.start_promotion()
             wait_while_recovering(
                 self.resource, layout.data, promotion_finished, "the promotion did not finish", every_ms=5
             )
@@ -460,13 +468,13 @@ class PostgreSQLPrimary(ResourceType):
         self.resource.properties["Initialize"] = 0
         return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
 
-    def _standby_session(self, layout: ReplicaLayout) -> SqlSession | None:
+    def _standby_session(self, layout: ReplicaLayout, kept: KeptSession) -> SqlSession | None:
         """Return a session if the local server is a standby.
 
         A server that was promoted outside the cluster is killed, so that it restarts as a standby, and None is
         returned.
         """
-        session = layout.connect()
+        session = kept.open()
         if session.query("select pg_is_in_recovery()") == [("t",)]:
             return session
         session.close()

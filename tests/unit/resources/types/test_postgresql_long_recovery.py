@@ -38,4 +38,6 @@ def test_a_recovery_that_outlasts_several_timeouts(monkeypatch, tmp_path, down, 
     copies = Copies(nodes=frozenset("AB"), term=1, down=frozenset(down))
 
     with nullcontext() if succeeds else pytest.raises(ClusterError, match="starting up"):
-        primary.PostgreSQLPrimary(resource)._await_standby(SimpleNamespace(data=tmp_path), copies, restoring=False)
+        primary.PostgreSQLPrimary(resource)._await_standby(
+            SimpleNamespace(data=tmp_path), None, copies, restoring=False
+        )

@@ -45,7 +45,7 @@ from clussvc.resources.types.postgresql.replication.status import remarks
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
-from clussvc.resources.types.postgresql.server.connection import Row, SqlSession, literal
+from clussvc.resources.types.postgresql.server.connection import KeptSession, Row, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.state.replication.durability import CommitRule
 from clussvc.state.replication.replica_lag import Observation, ReplicaConnection
@@ -145,12 +145,18 @@ class SyncStandbyManager(SyncSetKeeper):
     replay_advice = "Check pg_is_wal_replay_paused() and the long queries there"
 
     def __init__(
-        self, resource: Resource, layout: ReplicaLayout, copies: Copies, on_deposed: Callable[[str], None]
+        self,
+        resource: Resource,
+        layout: ReplicaLayout,
+        session: KeptSession,
+        copies: Copies,
+        on_deposed: Callable[[str], None],
     ) -> None:
         super().__init__(resource, copies, on_deposed)
         self._layout = layout
         self._forced_start = copies.history.forced_start
-        self._session: SqlSession | None = None
+        self._session = session
+        self._prepared_in: SqlSession | None = None
         self._standby_slots: str | None = ""
         self._password: tuple[str, list[Row]] = ("", [])
         """The password that was set last, and the role's state in the database afterwards."""
@@ -161,11 +167,17 @@ class SyncStandbyManager(SyncSetKeeper):
         self._floor = WalFloor()
         self._archive_at_s = 0.0
 
-    def prepare(self) -> None:
-        """Set up the slots before the promotion, during which replicas and subscribers already connect."""
-        self._prepare_slots(self._counted)
+    def start_promotion(self) -> None:
+        """Start the promotion, and do what ``begin`` would otherwise do while clients wait.
+
+        Replicas and subscribers already connect during a promotion. Subscribers must be held back before it.
+        """
         if uses_failover_slots(self._layout):
+            self._prepare_slots(self._counted)
             self.query(f"select pg_reload_conf(); {END_SLOT_SYNC}")
+        self.query("select pg_promote(false)")
+        self._prepare_slots(self._counted)
+        self.query(f"{FORCED_START}; {PRIORITIES}")  # This loads the catalogs into the session.
 
     def begin(self, skipped: Collection[int] = ()) -> None:
         """Make commits wait for the synchronous set, and start the manager's thread.
@@ -232,18 +244,7 @@ class SyncStandbyManager(SyncSetKeeper):
 
     def query(self, query: str, *, limit_s: float | None = None) -> list[Row]:
         """Run a query in the manager's own session."""
-        if self._session is None:
-            session = self._layout.connect()
-            session.query(
-                f"prepare look as {REPLICATION_STATE}"
-            )  # Prepared, because planning costs several times as much as running it.
-            self._session = session
-        try:
-            return self._session.query(query, limit_s=limit_s)
-        except ClusterError as error:
-            if error.code == "no-answer":
-                self._session = None
-            raise
+        return self._session.open().query(query, limit_s=limit_s)
 
     def _checkpoint(self) -> None:
         """Run a checkpoint, which writes the new timeline to the control file. No replica can be rewound
@@ -258,7 +259,11 @@ class SyncStandbyManager(SyncSetKeeper):
 
     def observe_replicas(self) -> Observation:
         """Report the replicas on this timeline, and advance the WAL floor."""
-        rows = self.query("execute look")
+        session = self._session.open()
+        if session is not self._prepared_in:
+            session.query(f"prepare look as {REPLICATION_STATE}")  # Planning costs several times as much as running it.
+            self._prepared_in = session
+        rows = session.query("execute look")
         setting, written = rows[0][0], int(rows[0][1])
         required = priorities_in(setting)
         if any(name in required and priority == "0" for _, _, name, _, priority, *_ in rows):
@@ -320,8 +325,7 @@ class SyncStandbyManager(SyncSetKeeper):
                 self._resource.report_event(facts.PasswordReset(role=ROLE))
             self.query(QUIET)
             try:
-                assert self._session is not None
-                self.query(replication_role_sql(self._session.scram_verifier(ROLE, password)))
+                self.query(replication_role_sql(self._session.open().scram_verifier(ROLE, password)))
             finally:
                 self.query("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
             self._password = password, self.query(ROLE_STATE)

@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.takeover import UNREACHABLE, Backlog
-from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, KeptSession, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE
@@ -55,14 +55,14 @@ def measure_backlog(session: SqlSession) -> Backlog | None:
     return Backlog(size_bytes=size_bytes, log="WAL", activity=wait_event and f"wait event {wait_event}")
 
 
-def hasten_replay(layout: ReplicaLayout) -> Backlog | None:
+def hasten_replay(layout: ReplicaLayout, kept: KeptSession) -> Backlog | None:
     """Resume a paused replay, and return the backlog. Later steps deal with a server that does not answer."""
     try:
-        with layout.connect() as session:
-            backlog = measure_backlog(session)
-            if backlog is None or origin_of(layout) is Origin.RESTORE:
-                return None  # A restore that has paused at its target would promote itself when resumed.
-            session.query(RESUME)
-            return backlog
+        session = kept.open()
+        backlog = measure_backlog(session)
+        if backlog is None or origin_of(layout) is Origin.RESTORE:
+            return None  # A restore that has paused at its target would promote itself when resumed.
+        session.query(RESUME)
     except ClusterError:
         return None
+    return backlog

@@ -152,6 +152,14 @@ class SqlSession:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the session was closed, by ``close`` or by the error ``no-answer``."""
+        from psycopg import pq
+
+        with self._lock:
+            return self._connection.status == pq.ConnStatus.BAD
+
     def close(self) -> None:
         """Close the session, without waiting for the server."""
         with self._lock:
@@ -241,6 +249,20 @@ class SqlSession:
     def _wait(self, events: int, deadline_ms: int) -> None:
         if not poll_until(self._connection.socket, events, deadline_ms):
             raise TimeoutError("timed out")
+
+
+class KeptSession:
+    """A session that several steps share, because each new one costs a process and its cold caches."""
+
+    def __init__(self, connect: Callable[[], SqlSession]) -> None:
+        self._connect = connect
+        self._session: SqlSession | None = None
+
+    def open(self) -> SqlSession:
+        """Return the session, or a new one if it is closed. Raises the errors of ``SqlSession``."""
+        if self._session is None or self._session.is_closed:
+            self._session = self._connect()
+        return self._session
 
 
 def _required_peer(socket: GuardedPath, owner: str) -> str:

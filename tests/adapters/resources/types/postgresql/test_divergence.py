@@ -126,7 +126,7 @@ def test_only_a_history_that_prevents_the_start_is_removed(
 
 def test_a_shutdown_waits_until_a_restarted_replica_has_reconnected_under_its_final_name(home: ReplicaLayout) -> None:
     copies = Copies(nodes=frozenset({"NODE1", "NODE2"}), term=1)
-    manager = SyncStandbyManager(SimpleNamespace(node_name="NODE1", properties={}), home, copies, print)
+    manager = SyncStandbyManager(SimpleNamespace(node_name="NODE1", properties={}), home, None, copies, print)
     manager._timeline = 4
     polls = [[("NODE2@0",)], [], [("NODE2@4",)], ["not polled"]]
 
