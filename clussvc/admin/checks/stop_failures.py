@@ -9,10 +9,16 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
+from clussvc.state.instances import resource_instances
 
 
 def refuse_if_stop_failed(config: Config, resource: Resource) -> None:
     """Raise Refused, since the deleted resource would still block its group, and its properties could not be fixed."""
+    for member in (resource, *resource_instances(config, resource)):
+        _refuse_member(config, member)
+
+
+def _refuse_member(config: Config, resource: Resource) -> None:
     node = config.groups[resource.group].owned
     if node is None or resource.state is not ResourceState.FAILED or not StopFailed.occurs_in(resource.detail):
         return

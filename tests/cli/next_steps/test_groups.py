@@ -383,17 +383,24 @@ def test_a_type_whose_new_version_is_refused(user):
     user.inspect("type-unusable", "gives Path another kind", "cluster type", exits=(2,))
 
 
-def test_a_resource_that_cannot_be_stopped_is_deleted_only_after_it_has_stopped(user):
-    user.create()
+@pytest.mark.parametrize("settings", ["", "GroupType=Parallel"])
+@pytest.mark.parametrize("command", ["resource delete {server}", "group delete {app}", "config apply FILE --prune"])
+def test_a_resource_that_cannot_be_stopped_is_deleted_only_after_it_has_stopped(user, tmp_path, command, settings):
+    document = tmp_path / "empty.yaml"
+    document.write_text(user.run("cluster config export"))
+    line = f"cluster {command.replace('FILE', str(document))} --force"
+    user.create(settings)
+    user.wait()
     resource = user.world.resource(SERVER)
-    user.world.behaviour.unkillable.add(resource)
-    user.world.fail_resource(SERVER)
+    stuck = f"{SERVER}#2" if settings else SERVER
+    user.world.behaviour.unkillable.add(user.world.resource(stuck))
+    user.world.fail_resource(stuck)
     user.wait()
 
-    user.run("cluster resource delete {server} --force", exits=None)
+    user.run(line, exits=None)
 
     assert resource in user.world.config.resources
     user.world.behaviour.unkillable.clear()
     user.wait(2 * TERMINATE_RETRY_MS)
-    user.run("cluster resource delete {server} --force")
+    user.run(line)
     assert resource not in user.world.config.resources

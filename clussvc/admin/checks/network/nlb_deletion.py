@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
+from clussvc.admin.checks.stop_failures import refuse_if_stop_failed
 from clussvc.admin.handlers.base import Refused
 from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message
@@ -13,7 +14,7 @@ from clussvc.state.resources.dependency import dependents_first
 
 
 def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool) -> list[Resource]:
-    """Return the balancer, or all resources of its group, dependents first. Raises Refused if others need them."""
+    """Return the balancer, or all resources of its group, dependents first. Raises Refused if one must stay."""
     members = list(config.resources_of(balancer.group))
     left = members if whole_group else [balancer]
     doomed = {each.id for each in left}
@@ -27,4 +28,5 @@ def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool
         raise Refused(Report(code="dependents-exist", status=Win32.DEPENDENT_RESOURCE_EXISTS, message=message))
     for each in left:
         refuse_if_followed(config, each, doomed)
+        refuse_if_stop_failed(config, each)
     return list(dependents_first(left))
