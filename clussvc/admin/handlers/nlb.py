@@ -13,7 +13,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
@@ -64,6 +64,7 @@ from clussvc.nlb.host_commands import with_host_lines
 from clussvc.nlb.mac import mac_text
 from clussvc.state import updates
 from clussvc.state.farm_state import Farm, farm_of
+from clussvc.state.instances import resource_instances
 from clussvc.state.resources.addresses import parse_address
 from clussvc.state.updates import Update
 
@@ -86,6 +87,15 @@ if TYPE_CHECKING:
         NlbStatus,
         NlbVerdict,
     )
+
+_NOT_RUNNING: Final = (ResourceState.OFFLINE, ResourceState.FAILED)
+_STATES_AFTER: Final = {
+    HostAdminState.STARTED: ("default", "converged", "converging", "disconnected"),
+    HostAdminState.DRAINING: ("draining", "stopped", "disconnected"),
+    HostAdminState.STOPPED: ("stopped", "disconnected"),
+    HostAdminState.SUSPENDED: ("suspended",),
+}
+"""The states of a host that agree with each command."""
 
 
 class NlbHandler(Handler):
@@ -532,6 +542,8 @@ class NlbHandler(Handler):
             state = {"state": "unknown", "members": [], "entered": 0, "because": ""} | live_hosts.get(int(one.host), {})
             if state["state"] == "unknown":
                 state |= self._inferred_state(resource, one, desired, silent=participates)
+            elif one.node == here and live.get("command", desired.value) != desired.value:
+                state |= _state_before_command(state["state"], desired)
             state |= {"id": int(one.host), "node": one.node, "dip": dip_text(one), "here": one.node == here}
             state["status"] = status_of_host(state["state"]).value
             hosts.append(cast("NlbHostStatus", state))
@@ -553,20 +565,30 @@ class NlbHandler(Handler):
         """
         if desired is HostAdminState.SUSPENDED:
             return {"state": "suspended"}
-        node = self.config.node_named(one.node)
-        state = self._state_on(resource, node.id) if node is not None and node.up else None
-        drained = silent and desired is HostAdminState.DRAINING
-        if drained or desired is HostAdminState.STOPPED or state in (None, ResourceState.OFFLINE, ResourceState.FAILED):
+        if desired is HostAdminState.STOPPED or (silent and desired is HostAdminState.DRAINING):
             return {"state": "stopped"}
+        node, view = self.config.node_named(one.node), self.access.view()
+        member = None if node is None else self._member_on(resource, node.id)
+        if node is None or member is None:
+            return {"state": "stopped"}
+        is_running = node.up and self.config.groups[member.group].owned == node.id and member.state not in _NOT_RUNNING
+        state = member.state if is_running else None
+        if not is_current(view) and desired is HostAdminState.STARTED:
+            # The states in the log may be older than the last boot.
+            held = view.held.get(member.id)
+            state = None if held is None else held.state
+            is_running = member.persistent_state and state is not ResourceState.FAILED
+        if not is_running:
+            return {"state": "stopped"}
+        if node.id == view.node and state is ResourceState.ONLINE_PENDING and desired is HostAdminState.STARTED:
+            return {"state": "converging", "because": "The host is starting."}
         return {"because": "the local host is not active, or receives no heartbeats from that host"}
 
-    def _state_on(self, resource: Resource, node: int) -> ResourceState | None:
-        """Return the state of the resource, or of its instance, on a node."""
-        for each in self.config.resources.values():
-            if each.type == TYPE_NAME and (each.id == resource.id or each.instance_of == resource.id):
-                group = self.config.groups[each.group]
-                if group.owned == node:
-                    return each.state
+    def _member_on(self, resource: Resource, node: int) -> Resource | None:
+        """Return the resource, or its instance, that a node owns or has owned last."""
+        for member in resource_instances(self.config, resource) or [resource]:
+            if self.config.groups[member.group].owner == node:
+                return member
         return None
 
     def _query_host(self, resource: Resource, question: Plain) -> tuple[Plain, str]:
@@ -583,6 +605,16 @@ class NlbHandler(Handler):
         if "refused" in answer:
             raise BadArgument(str(answer["refused"]))
         return answer
+
+
+def _state_before_command(state: str, desired: HostAdminState) -> Plain:
+    """Return the changes to the row of the local host while it has not applied its last command."""
+    if state in _STATES_AFTER[desired]:
+        return {}
+    if desired is HostAdminState.STARTED:
+        return {"state": "converging", "because": "The host is starting."}
+    # It may still take traffic, so it must not be reported as stopped.
+    return {"state": "unknown", "because": f"it has not applied the command '{desired.value}' yet"}
 
 
 def _is_draining(instance: NlbProperties, host: HostParameters) -> bool:

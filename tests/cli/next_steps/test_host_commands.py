@@ -261,3 +261,49 @@ def test_a_drainstop_of_a_drained_host_says_that_it_is_stopped(user):
     user.access.balancer = {"status": {**status, "hosts": [{**status["hosts"][0], "state": "stopped"}]}}
 
     assert "is stopped" in user.run("nlb drainstop")
+
+
+def queried(user):
+    answer = NlbHandler(user.access, Caller(who="root", role=Role.ADMINISTRATOR), {}).status("F")
+    return [host["state"] for host in answer["ok"]["hosts"]]
+
+
+@pytest.mark.parametrize(
+    ("command", "applied", "state", "expected"),
+    [
+        ("start", "stop", "stopped", "converging"),
+        ("start", "drainstop", "draining", "converging"),
+        ("start", "start", "default", "default"),
+        ("stop", "start", "default", "unknown"),
+        ("stop", "drainstop", "stopped", "stopped"),
+    ],
+)
+def test_a_query_does_not_contradict_a_command_that_the_host_has_yet_to_apply(user, command, applied, state, expected):
+    cut_off(user)
+    user.run("nlb stop", f"nlb {command}", exits=None)
+    row = {"id": 1, "state": state, "members": [], "entered": 0, "because": ""}
+    user.access.balancer = {"status": {"hosts": [row], "command": applied}}
+
+    assert queried(user)[0] == expected
+
+
+def test_started_hosts_are_not_called_stopped_because_of_an_outdated_log(user, monkeypatch):
+    user.wait()
+    cut_off(user)
+    config = user.access.config()
+    outdated = replace(config, nodes={key: replace(node, up=False) for key, node in config.nodes.items()})
+    monkeypatch.setattr(user.access, "config", lambda: outdated)
+    user.access.balancer = {}
+
+    assert "stopped" not in queried(user)
+
+
+def test_a_farm_that_cannot_be_stopped_is_not_deleted(user):
+    user.wait()
+    user.world.behaviour.unkillable.add(user.world.resource("F#2"))
+    user.world.fail_resource("F#2")
+    user.wait()
+
+    user.run("cluster nlb delete F --force", exits=None)
+
+    assert user.world.config.resource_named("F") is not None

@@ -113,11 +113,16 @@ def sticky(formed: Farm) -> Farm:
     return formed
 
 
+def has_left(farm: Farm, node) -> bool:
+    (own,) = (host for host in farm.status(node)["hosts"] if host["here"])
+    return (own["state"], own["members"]) == ("converging", [])
+
+
 def stall_segment(farm: Farm) -> None:
     """Drop heartbeats and client traffic until all hosts have left. The nodes keep their leases."""
     farm.lab.on_switch("nft", f"{DROP_HEARTBEATS}; {DROP_CLIENTS}")
     try:
-        eventually(lambda: all(farm.states(node).get(node.name) == "stopped" for node in farm.lab.nodes), "all leave")
+        eventually(lambda: all(has_left(farm, node) for node in farm.lab.nodes), "all leave")
     finally:
         farm.lab.on_switch("nft", "delete table bridge lossy")
 

@@ -159,7 +159,7 @@ def test_a_host_that_receives_no_frames_leaves(farm: Farm) -> None:
         eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
         assert {"NODE1", "NODE2"} == set(farm.answers(200))
         (here,) = (host for host in farm.status(farm.lab[3])["hosts"] if host["node"] == "NODE3")
-        assert "heartbeats" in here["because"] and here["state"] == "stopped", here
+        assert "heartbeats" in here["because"] and (here["state"], here["members"]) == ("converging", []), here
     finally:
         let_through("on")
     farm.wait_converged(*HOSTS)

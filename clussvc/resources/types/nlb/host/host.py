@@ -557,7 +557,10 @@ class NlbHost:
         if (now := boottime_ms()) >= self._countable_ms:
             self._count_connections(now)
         view = self._effective_view(now)
-        return queries.status(view, self._config, self._filter, self._probes.health) | {
+        if self._config.desired.host is HostAdminState.STARTED and (exclusions := self._exclusions(now)):
+            view = replace(view, because=" ".join(exclusions.values()))
+        is_ending = self._ending is not None
+        return queries.status(view, self._config, self._filter, self._probes.health, is_ending=is_ending) | {
             "in_team": self._interface.up and bool(self._master_table) and self._team_state is HostAdminState.STARTED,
             "findings": [
                 *(finding.message for finding in view.findings),

@@ -34,15 +34,19 @@ _STATES: Final = {
 }
 
 
-def status(view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeHealth) -> dict[str, Any]:
-    """Return the hosts, rules, counters and history of a ``status`` reply."""
+def status(
+    view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeHealth, *, is_ending: bool
+) -> dict[str, Any]:
+    """Return the hosts, rules, counters and history of a ``status`` reply. ``is_ending``: the resource is stopping."""
+    is_started = config.desired.host is HostAdminState.STARTED and not is_ending
     accepted, dropped = host_filter.totals()
     xdp = host_filter.xdp
     counters = {reason.value: count for reason, count in xdp.counters().items() if count}
     wall_ms = time.time_ns() // 1_000_000 - boottime_ms()
     return {
         "default_host": int(view.default_host),
-        "hosts": [_own_row(view), *(_peer_row(view, peer) for peer in view.peers)],
+        "command": config.desired.host.value,
+        "hosts": [own_row(view, is_started=is_started), *(_peer_row(view, peer) for peer in view.peers)],
         "rules": [_rule_row(view, index, config, probes) for index in range(len(view.rules))],
         "packets": {
             "accepted": accepted,
@@ -148,10 +152,11 @@ def explain(query: PacketQuery, config: HostConfig, host_filter: HostFilter, tab
     }
 
 
-def _own_row(view: HostView) -> dict[str, Any]:
+def own_row(view: HostView, *, is_started: bool) -> dict[str, Any]:
+    """Return the row of this host. A started host that cannot take part yet is converging, with no members."""
     return {
         "id": int(view.host),
-        "state": _STATES.get(view.status, "stopped"),
+        "state": _STATES.get(view.status, "converging" if is_started else "stopped"),
         "members": [int(member) for member in view.members],
         "entered": view.convergences,
         "because": "" if view.status in (HostStatus.DEFAULT, HostStatus.CONVERGED) else view.because,
