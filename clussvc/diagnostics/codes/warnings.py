@@ -35,6 +35,7 @@ SERVICES: Final = {
     "apparmor": "AppArmor keeps the DHCP server from cleaning up its lease file.",
     "cloud-provider": "The cloud API does not confirm that the address reaches this node.",
     "disk-growth": "The file system could not be grown to the size of its disk.",
+    "database": "The transaction coordinator cannot reach a database, or the database refuses its login or commands.",
     "disk-paths": "A multipath disk has lost a path.",
     "dns": "The DNS update has failed, and is repeated.",
     "flags": "The message broker has feature flags that should be enabled once all nodes are upgraded.",

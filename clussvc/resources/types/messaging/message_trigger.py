@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import ClassVar
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.conditions import Condition
 from clussvc.plugin.sdk.change_checks import command_line_verdicts
 from clussvc.plugin.sdk.data_changes import report_data_change
 from clussvc.plugin.sdk.paths import private_run_directory
@@ -92,12 +91,9 @@ class MessageTrigger(ServerType):
         self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": settings})
 
     def health_check(self) -> bool:
-        """Check that the consumer has started. It exits if it cannot continue."""
+        """Check that the consumer has logged in and declared its queues. It exits if it cannot continue."""
         if not self._ready_file.exists():
             return False
-        if refusal := self._ready_file.read_text():
-            remedy = "No message is handled until you correct Account, Password or VirtualHost, and restart the trigger"
-            return self.resource.report_health(Condition.LOCKED_OUT, f"{refusal}. {remedy}")
         self._report_failures()
         return True
 

@@ -23,8 +23,6 @@ import pika
 
 from clussvc.system.guarded import GuardedPath
 
-LOGIN_RETRY_S = 5.0
-
 
 def serve(settings: Mapping[str, Any]) -> None:
     """Consume until the queue is deleted. Raises pika's errors, and OSError if the program cannot be started."""
@@ -62,18 +60,6 @@ def serve(settings: Mapping[str, Any]) -> None:
             GuardedPath(settings["Sign"] + ".failed").write_text(str(failures))
         channel.basic_ack(delivery.delivery_tag)
     sys.exit(f"the queue {queue} was deleted")
-
-
-def serve_once_admitted(settings: Mapping[str, Any]) -> None:
-    """Call ``serve`` until the broker accepts the login. An exit would make the group fail over, with its broker."""
-    while True:
-        try:
-            serve(settings)
-        except (pika.exceptions.ProbableAuthenticationError, pika.exceptions.ProbableAccessDeniedError) as error:
-            refusal = GuardedPath(settings["Sign"] + ".new")
-            refusal.write_text(str(error))
-            refusal.replace(settings["Sign"])
-            time.sleep(LOGIN_RETRY_S)
 
 
 def _declare(parameters: Any, name: str, *, passive: bool) -> None:
@@ -114,8 +100,8 @@ def _run(
 
 if __name__ == "__main__":
     try:
-        serve_once_admitted(json.loads(os.environ.pop("CLUSSVC_SETTINGS")))
-    except pika.exceptions.ProbableAuthenticationError:
-        sys.exit("the broker refuses Account and Password: correct them")
+        serve(json.loads(os.environ.pop("CLUSSVC_SETTINGS")))
+    except (pika.exceptions.ProbableAuthenticationError, pika.exceptions.ProbableAccessDeniedError) as error:
+        sys.exit(f"the broker refuses the login ({error}): correct Account, Password or VirtualHost")
     except (pika.exceptions.AMQPError, OSError) as error:
         sys.exit(f"the trigger cannot continue: {error!r}")

@@ -1,7 +1,7 @@
 """Distributed Transaction Coordinator (DTC) resource type: two-phase commit across several databases.
 
-The protocol is in :mod:`.two_phase_commit`. An unreachable database does not fail the coordinator. Its in-doubt
-transactions wait, and a warning is logged.
+The protocol is in :mod:`.two_phase_commit`. A database that is unreachable or refuses the login does not fail the
+coordinator, which the other databases still need. Its in-doubt transactions wait, and the resource has a warning.
 """
 
 from __future__ import annotations
@@ -110,15 +110,16 @@ class DistributedTransactionCoordinator(ServerType):
         self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": json.dumps(settings)})
 
     def health_check(self) -> bool:
-        """Query the coordinator's status, and log each new database error once."""
+        """Query the coordinator's status, and keep a warning for each database that has an error."""
         where = self.address, self.number("Port")
         with connect(where, QUERY_TIMEOUT_S) as connection, connection.makefile("rb") as answer:
             connection.sendall(f"GET /status HTTP/1.0\r\nAuthorization: Bearer {self.text('Token')}\r\n\r\n".encode())
             errors = json.loads(answer.read(REPLY_BYTES_MAX).partition(b"\r\n\r\n")[2])["troubles"]
-        for name in sorted(errors.keys() - self._database_errors.keys()):
-            self.resource.log_warning(
-                f"in-doubt transactions in the database {name} cannot be resolved yet: {errors[name]}"
-            )
+        for name in self._database_errors.keys() - errors.keys():
+            self.resource.clear_warning(f"database:{name}")
+        for name, error in sorted(errors.items()):
+            problem = f"in-doubt transactions in the database {name} cannot be resolved yet ({error})"
+            self.resource.raise_warning(f"database:{name}", f"{problem}: check that server, and its entry in Databases")
         self._database_errors = errors
         return True
 

@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from clussvc.model.monitor_messages import EventReported, OpenResource, ProviderSpec, ResourceLogged
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs, refusal
-from tests.adapters.resources.types.test_health_contract import warning
 from tests.waiting import wait_until
 
 PASSWORD = "sé#cret 'x'"
@@ -52,9 +51,9 @@ def test_messages_survive_a_kill_and_trigger_a_program(site):
         "TimeLimit": 3,
         "upon": [ProviderSpec(name="B", type="Message Queuing", private={"Port": 5672})],
     }
-    locked_out = site.online(site.resource("Message Trigger", Password="other", **values))
-    assert "ACCESS_REFUSED" in warning(site, locked_out, "server-locked-out")
-    site.kill(locked_out)
+    for login in ({"Password": "mistyped"}, {"Password": PASSWORD, "VirtualHost": "absent"}):
+        reason = site.fails(site.resource("Message Trigger", **login, **values))
+        assert "correct Account, Password or VirtualHost" in reason
     trigger = site.online(site.resource("Message Trigger", Password=PASSWORD, is_alive_interval_ms=500, **values))
     wait_until(lambda: "two" in done.read_text(), "the last message is handled")
     assert done.read_text() == "one nobody\ntwo nobody\n"

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.adapters.resources.types.conftest import FIRST, needs, refusal
+from tests.adapters.resources.types.test_health_contract import recovers, warning
 from tests.lab.commit_client import PROGRAMS
 from tests.waiting import wait_until
 
@@ -100,6 +101,17 @@ def test_no_part_of_a_committed_transaction_is_rolled_back(site):
 
     bank.sql("a", "alter role keeper nologin")
     assert bank.ask("POST", f"{bank.prepare('alone', 'a')}/commit?in=a")["state"] == "committed"
+
+
+@pytest.mark.skipif(not (PROGRAMS / "initdb").exists(), reason="needs the package postgresql")
+def test_a_refused_login_is_a_warning_until_it_is_accepted(site):
+    bank = Bank(site)
+    databases = ("a=postgresql://newcomer@127.0.0.1/a",)
+    coordinator = site.online(site.resource(TYPE, Databases=databases, Token=TOKEN, is_alive_interval_ms=500))
+
+    assert "does not exist" in warning(site, coordinator, "database:a")
+    bank.sql("a", "create role newcomer login")
+    recovers(site, coordinator, "database:a")
 
 
 def test_invalid_secrets_are_reported_without_their_values():
