@@ -20,6 +20,7 @@ from typing import Any, Final, TextIO
 
 from clussvc.admin.packages.discovery import broken
 from clussvc.model.errors import ClusterError, error_text, exception_text
+from clussvc.model.facts.resources.jobs import error_state
 from clussvc.plugin.jobs import find_job
 from clussvc.resources.manifests import PACKAGES
 from clussvc.system import masking
@@ -37,7 +38,7 @@ def main(word: str) -> None:
     try:
         _write(path, {"result": _run(word, json.load(sys.stdin), path)})
     except ClusterError as error:
-        _write(path, {"error": error.message, "code": error.code})
+        _write(path, error_state(error.code, error.message))
     except OSError as error:
         _write(path, {"error": error_text(error), "code": "failed"})
     except (Exception, SystemExit) as error:  # noqa: BLE001 -- the command must learn that the job has ended

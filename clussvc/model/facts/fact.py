@@ -180,6 +180,30 @@ def _value(plain: Any) -> Any:
     return tuple(map(_value, plain)) if isinstance(plain, list) else plain
 
 
+def quoted_values(text: str) -> list[str] | None:
+    """Return all that a fact's text contains besides its own wording, or None if the two cannot be told apart."""
+    if not isinstance(text, Fact):
+        return None
+    quoted = []
+    for fact in facts_within(text):
+        try:
+            if render(fact) != str(fact):
+                return None
+        except Exception:  # noqa: BLE001 -- the code may be unknown here, or a masked field may not suit the wording
+            return None
+        for value in _leaves(tuple(fact.fields.values())):
+            if isinstance(value, str) and str(value) not in fact:
+                return None  # The wording has changed or cut it.
+            if not isinstance(value, Fact | bool | None):
+                quoted.append(str(value))
+    return [value for value in quoted if value]
+
+
+def _leaves(values: tuple[object, ...]) -> Iterator[object]:
+    for value in values:
+        yield from _leaves(value) if isinstance(value, tuple) else (value,)
+
+
 def masked_fact(text: str, mask: Callable[[str], str], placeholder: str) -> str:
     """Apply ``mask`` to a text and to the fields of its fact. Returns the same object if there is nothing to mask.
 

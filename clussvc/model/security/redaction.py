@@ -17,7 +17,7 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
 
-from clussvc.model.facts.fact import masked_fact
+from clussvc.model.facts.fact import masked_fact, quoted_values
 from clussvc.model.messages import quoted
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
@@ -86,8 +86,19 @@ class Redactor:
         return masked
 
     def redact(self, text: str) -> str:
-        """Mask secrets both by value and by pattern. A fact keeps its code, and its fields are masked too."""
-        return masked_fact(text, lambda plain: self.by_pattern(self.by_value(plain)), MASK)
+        """Mask secrets both by value and by pattern. A fact keeps its code, and its fields are masked too.
+
+        A fact's own wording is not masked by value: its readers know it, so the mask would reveal the secret.
+        """
+        return masked_fact(text, lambda plain: self.by_pattern(self._by_value_within(text, plain)), MASK)
+
+    def _by_value_within(self, whole: str, part: str) -> str:
+        """Mask the known secrets in a text, or in a part of a fact, except in the wording of the fact."""
+        secrets = self.search.ranges(part) if self.values else []
+        values = quoted_values(whole) if secrets else None
+        if values is not None:
+            secrets = [secret for secret in secrets if any(_overlaps(part, secret, value) for value in values)]
+        return masked_part(part, secrets, 0, len(part)) if secrets else part
 
     def redact_nested(self, value: Any) -> Any:
         """Redact a text, or nested lists and mappings of texts."""
@@ -176,6 +187,12 @@ class LogMasker:
     def _mask(self, text: str, quotes_caller: bool) -> str:
         redact = self._redactor.by_pattern if quotes_caller else self._redactor.redact
         return redact(self._first(text))
+
+
+def _overlaps(text: str, secret: Range, value: str) -> bool:
+    """Return whether an occurrence of the value shares a character with that range of the text."""
+    start, end = secret
+    return text.find(value, max(start - len(value) + 1, 0), end + len(value) - 1) >= 0
 
 
 def _pieces_touched(cuts: Sequence[int], ranges: Iterable[Range]) -> set[int]:

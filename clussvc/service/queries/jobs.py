@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
+from clussvc.model.facts.resources.jobs import error_of, error_state
 from clussvc.service.queries import held_passwords
 from clussvc.system.process.tree import started_at
 
@@ -51,8 +52,11 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     state = json.loads(path.read_text()) if path.exists() else {"progress": ""}
     if "progress" in state and not running:
         state = {"error": "the job was interrupted. Repeat the command", "code": "job-interrupted"}
-    redacted = {name: access.redactor().redact(state[name]) for name in ("error", "progress") if name in state}
-    return {"state": {**state, **redacted}}
+    if "error" in state:
+        state |= error_state(state["code"], access.redactor().redact(error_of(state)))
+    if "progress" in state:
+        state["progress"] = access.redactor().redact(state["progress"])
+    return {"state": state}
 
 
 def answer_disk_check(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:

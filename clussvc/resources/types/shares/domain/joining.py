@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.jobs import DomainLoginRefused
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.shares.domain import dns_tombstone, keytab, membership
 from clussvc.resources.types.shares.domain import tools as samba
@@ -67,11 +68,11 @@ class Connection:
         done = self.net("search", f"(sAMAccountName={self.member.computer}$)", "distinguishedName", by=by)
         if not done.status:
             return samba.field(done.output, "distinguishedName")
-        who, text = f"{self.controller.name} does not accept {by.user}", done.output.lower()
-        if any(each in text for each in _BLOCKED):
-            raise ClusterError("wrong-password", f"{who}: the account is disabled, locked or expired; use another one")
-        if any(each in text for each in _WRONG_PASSWORD):
-            raise ClusterError("wrong-password", f"{who}: the user name or the password is wrong; check both")
+        text = done.output.lower()
+        is_blocked = any(word in text for word in _BLOCKED)
+        if is_blocked or any(phrase in text for phrase in _WRONG_PASSWORD):
+            refusal = DomainLoginRefused(controller=self.controller.name, user=by.user, is_blocked=is_blocked)
+            raise ClusterError("wrong-password", refusal)
         raise ClusterError(
             "controller-down",
             f"the login at {self.controller.name} failed ({samba.last_line(done.output)}): check that this node "

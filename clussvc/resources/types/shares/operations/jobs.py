@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.api.engine.cluster import Cluster, Failed
+from clussvc.model.facts.resources.jobs import JobFailed, error_of
 from clussvc.model.win32 import Win32
 from clussvc.resources.types.shares import requests
 
@@ -29,7 +30,7 @@ _STATUS_BY_CODE: Final = {
 
 def failure(server: Server, code: str, text: str) -> Failed:
     """Return the failure for an error of a job."""
-    return Failed(_STATUS_BY_CODE.get(code, Win32.INVALID_STATE), f"{server['name']}: {text}.", code)
+    return Failed(_STATUS_BY_CODE.get(code, Win32.INVALID_STATE), JobFailed(resource=server["name"], error=text), code)
 
 
 def find_server(cluster: Cluster, name: str) -> Server:
@@ -71,6 +72,6 @@ def run_job(
         cluster.sleep(POLL_INTERVAL_S)
         state = cluster.call(requests.job(node, job_id))
     if "error" in state:
-        raise failure(server, state["code"], state["error"])
+        raise failure(server, state["code"], error_of(state))
     result: Mapping[str, Any] = state["result"]
     return result
