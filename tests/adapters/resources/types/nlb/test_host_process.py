@@ -242,9 +242,12 @@ def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> No
             process.ask(ask="verdict", verdict="granted", **claim["receipt"])
         return process.ask(ask="status")["hosts"][0]["state"] == state
 
+    def has_left() -> bool:
+        return process.ask(ask="status")["hosts"][0]["members"] == []
+
     both = {"up": ["NODE1", "NODE2"], "sharing": ["NODE1", "NODE2"]}
     process.send(facts() | both)
-    wait_until(lambda: has_state("stopped"), "it founds a cluster")
+    wait_until(lambda: has_state("converging") and has_left(), "it founds a cluster")
     assert "no heartbeats from host 2, which should be online" in process.ask(ask="status")["hosts"][0]["because"]
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     with ThreadPoolExecutor(1) as pool:
