@@ -559,8 +559,8 @@ class NlbHost:
         view = self._effective_view(now)
         if self._config.desired.host is HostAdminState.STARTED and (exclusions := self._exclusions(now)):
             view = replace(view, because=" ".join(exclusions.values()))
-        is_ending = self._ending is not None
-        return queries.status(view, self._config, self._filter, self._probes.health, is_ending=is_ending) | {
+        is_held = self._ending is not None or self._team_state is not self._own_state
+        return queries.status(view, self._config, self._filter, self._probes.health, is_held=is_held) | {
             "in_team": self._interface.up and bool(self._master_table) and self._team_state is HostAdminState.STARTED,
             "findings": [
                 *(finding.message for finding in view.findings),

@@ -35,10 +35,13 @@ _STATES: Final = {
 
 
 def status(
-    view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeHealth, *, is_ending: bool
+    view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeHealth, *, is_held: bool
 ) -> dict[str, Any]:
-    """Return the hosts, rules, counters and history of a ``status`` reply. ``is_ending``: the resource is stopping."""
-    is_started = config.desired.host is HostAdminState.STARTED and not is_ending
+    """Return the hosts, rules, counters and history of a ``status`` reply.
+
+    ``is_held`` means that the host stops with its resource or its team, whatever its own command.
+    """
+    is_started = config.desired.host is HostAdminState.STARTED and not is_held
     accepted, dropped = host_filter.totals()
     xdp = host_filter.xdp
     counters = {reason.value: count for reason, count in xdp.counters().items() if count}
