@@ -35,7 +35,7 @@ NEW_UPDATES: Final[Mapping[str, int]] = {
 
 NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
     "ReportStates": {"ages_ms": 17, "runs": 17},
-    "GroupReleased": {"runs": 17},
+    "GroupReleased": {"runs": 17, "stopped_ago_ms": 17},
     "MoveGroup": {"uncounted": 17},
     "ClearFailures": {"overlaps": 17},
 }

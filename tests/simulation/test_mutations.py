@@ -71,5 +71,17 @@ def test_mutation_is_detected_and_its_scenario_passes_without_it(name: str, seed
     assert run_scenario(mutation_named(name).scenario(caught.seed)).rule == ""
 
 
+@pytest.mark.suite("unit")
+@pytest.mark.parametrize(
+    ("name", "seed"),
+    [("release of any epoch", 1), ("proposal not retried", 3)],
+    ids=["release is proposed again", "resource is added before the release"],
+)
+def test_outage_bounds_are_narrow_while_releases_are_late(name: str, seed: int) -> None:
+    result = run_scenario(mutation_named(name).scenario(seed))
+
+    assert result.rule == "", result.what
+
+
 def test_sample_covers_every_rule() -> None:
     assert {mutation_named(name).breaks for name in KNOWN_SEEDS} == {mutation.breaks for mutation in MUTATIONS}

@@ -43,6 +43,7 @@ from clussvc.groups.switchover import awaits_demotion
 from clussvc.groups.takeover import awaits_test
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.monitor_messages import (
     BringOnline,
     MonitorCommandRefused,
@@ -493,7 +494,7 @@ class OwnedGroups:
             self._schedule.mark_dirty(group.id)
         wanted.failovers += _failover_requests(group, sequencer, step.failover_requests)
         if step.released:
-            wanted.releases.append(self._release(group, now_ms))
+            wanted.releases.append(self._release(config, group, now_ms))
 
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
         outlasts = bool(stopping_dependents(config, group)) or awaits_demotion(config, group)
@@ -531,10 +532,19 @@ class OwnedGroups:
             self._drop(sequencer.group)
         return step
 
-    def _release(self, group: Group, now_ms: int) -> GroupReleased:
+    def _release(self, config: Config, group: Group, now_ms: int) -> GroupReleased:
         because = group.move.because if group.move else "all its resources have stopped"
         runs = self._reports.runs.of_release(group.id, now_ms)
-        return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because, runs=runs)
+        released_ms = self._table.sequencers[group.id].released_ms
+        stopped_ago_ms = now_ms - released_ms if released_ms is not None and config.level >= FACTS_LEVEL else 0
+        return GroupReleased(
+            group=group.id,
+            epoch=group.epoch,
+            node=self._node,
+            because=because,
+            runs=runs,
+            stopped_ago_ms=stopped_ago_ms,
+        )
 
     def report(self, incarnation: int, now_ms: int) -> ReportStates | None:
         """Return the resource states that differ from the replicated ones, and the new failures, or None."""

@@ -105,6 +105,7 @@ class Sequencer:
         self.epoch = epoch
         self._capabilities = capabilities
         self.released = False
+        self.released_ms: int | None = None
         self._arrived = False
         self.locals: dict[ResourceId, LocalResource] = {}
         self._streaks = streaks if streaks is not None else {}
@@ -292,6 +293,7 @@ class Sequencer:
         self.stop_deleted(resources, now_ms, step, ready, deletions)
         if group.move is not None and all(local.stopped for local in self.locals.values()):
             self.released = step.released = True
+            self.released_ms = now_ms
         return step
 
     # --- parts of a step --------------------------------------------------------------------------------------------

@@ -63,6 +63,8 @@ class GroupReleased:
     because: Text
     runs: tuple[GroupRun, ...] = ()
     """The runs whose start or end the log may lack, because a release can overtake reports. They only date outages."""
+    stopped_ago_ms: int = 0
+    """How long before the proposal the last resource had stopped. It only dates outages."""
 
 
 @tagged("RequestFailover")

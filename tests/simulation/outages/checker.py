@@ -33,7 +33,7 @@ from clussvc.model.outages.outage import Outage
 from clussvc.model.settings import LAN
 from clussvc.state.apply.entry import Applied
 from clussvc.state.apply.outages.recorder import record_outages
-from clussvc.state.updates import Proposal, ReportNodeOutage, ReportServing, ReportStates, Update
+from clussvc.state.updates import GroupReleased, Proposal, ReportNodeOutage, ReportServing, ReportStates, Update
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.monitors import SimMonitor
@@ -265,6 +265,9 @@ def _redated(update: Update, shown_ms: int, true_ms: int, true_age: Callable[[in
     match update:
         case ReportNodeOutage():
             return replace(update, began_ms=true_ms - true_age(shown_ms - update.began_ms))
+        case GroupReleased():
+            stopped_ago_ms = update.stopped_ago_ms and true_age(update.stopped_ago_ms)
+            return replace(update, runs=_with_true_ages(update.runs, true_age), stopped_ago_ms=stopped_ago_ms)
         case ReportServing():
             return replace(update, gaps=_with_true_ages(update.gaps, true_age))
         case ReportStates():

@@ -70,6 +70,7 @@ def _evidence(recording: Recording) -> dict[GroupId, Evidence]:
     for report in recording.updates:
         if isinstance(report, GroupReleased) and report.group in after.groups:
             evidence[report.group].is_released = True
+            evidence[report.group].stopped_ago_ms = report.stopped_ago_ms
             evidence[report.group].runs += [(report.node, run) for run in report.runs]
         if not isinstance(report, ReportStates):
             continue

@@ -48,6 +48,8 @@ class Evidence:
     ages_ms: dict[ResourceId, int] = field(default_factory=dict)
     runs: list[tuple[NodeId, GroupRun]] = field(default_factory=list)
     is_released: bool = False
+    stopped_ago_ms: int = 0
+    """The age of the stop that a release reports."""
 
 
 class ResourceOutages:
@@ -67,6 +69,8 @@ class ResourceOutages:
             self._at_ms, max(recording.confirmed_ms(self._old.owner), self._editor.track.confirmed_ms)
         )
         """The log had the true states at this time."""
+        self._stopped_ms = self._time_ms(evidence.stopped_ago_ms)
+        """What the entry shows as stopped had stopped by this time."""
         self._has_runs = recording.before.level >= FACTS_LEVEL
 
     def record(self, loss: Outage | None) -> None:
@@ -147,8 +151,16 @@ class ResourceOutages:
     def _record_extended_start(self) -> None:
         """Allow for a start that succeeded just before further resources became wanted, and is reported after that."""
         is_extended = any(not self._earlier(resource).persistent_state for resource in self._wanted)
-        if is_extended and self._at_ms - self._confirmed_ms > _REPORT_MS and self._was_starting():
+        if not is_extended or self._at_ms - self._confirmed_ms <= _REPORT_MS:
+            return
+        is_leaving = self._old.move is not None and self._has_reported_stop()
+        if self._was_starting() and not is_leaving:
             self._editor.doubt(self._confirmed_ms, self._at_ms)
+
+    def _has_reported_stop(self) -> bool:
+        """Return whether the owner has reported a stop in progress since a move or a restart was requested."""
+        knew_of_request = 0 < self._editor.track.requested_ms <= self._confirmed_ms
+        return knew_of_request and starts.is_stopping(self._recording.before, self._old)
 
     def _is_start_interrupted(self) -> bool:
         has_left = self._group.released or self._group.epoch != self._old.epoch
@@ -158,8 +170,7 @@ class ResourceOutages:
         before, after = self._recording.before, self._recording.after
         if not has_left:
             return starts.is_called_off(before, after, self._old)
-        knew_of_move = 0 < self._editor.track.requested_ms <= self._confirmed_ms
-        return starts.may_have_run_before_leaving(before, self._old, knew_of_move=knew_of_move)
+        return not starts.awaits_restart(wanted_resources(before, self._old.id)) and not self._has_reported_stop()
 
     # --- failures and runs ------------------------------------------------------------------------------------------
 
@@ -299,7 +310,7 @@ class ResourceOutages:
         outage = editor.open if STOPPED in editor.track.impairments else None
         if outage is None or outage.certain or outage.continued:
             return
-        latest_ms = max(outage.began_ms, self._at_ms)
+        latest_ms = max(outage.began_ms, self._stopped_ms)
         if has_stopped:
             editor.outages[-1] = replace(outage, certain=True, latest_ms=latest_ms)
         elif any(StaysFailed.occurs_in(resource.detail) for resource in self._watched):
@@ -318,7 +329,9 @@ class ResourceOutages:
         if ages_ms:
             earliest_ms = began_ms = self._at_ms - max(ages_ms)
         else:
-            earliest_ms = max(self._confirmed_ms, self._editor.track.requested_ms)
+            # Reports leave out a released group, so a later one does not show that it still ran.
+            running_ms = self._confirmed_ms if self._confirmed_ms <= self._stopped_ms else 0
+            earliest_ms = max(running_ms, self._editor.track.requested_ms)
             began_ms = earliest_ms if self._editor.track.requested_ms else self._at_ms
             if self._evidence.is_released and not self._has_runs and self._at_ms - earliest_ms > _REPORT_MS:
                 # The release has overtaken the report of the stop, and perhaps those of earlier failures.
@@ -328,7 +341,7 @@ class ResourceOutages:
 
     def _stop(self, resource: Resource, earliest_ms: int, began_ms: int) -> Outage:
         node, move = self._recording.before.node_name(self._old.owner), self._old.move
-        start_ms = earliest_ms, began_ms, self._at_ms
+        start_ms = earliest_ms, began_ms, max(began_ms, self._stopped_ms)
         if move is None:
             return self._editor.outage(
                 StoppedToRestart(resource=resource.name, node=node), node, start_ms, planned=True

@@ -19,17 +19,15 @@ def is_starting(config: Config, group: Group) -> bool:
     return not has_given_up and not all(map(is_up, wanted))
 
 
-def may_have_run_before_leaving(before: Config, group: Group, *, knew_of_move: bool) -> bool:
-    """Return whether a starting group has left its owner, which had not reported the stop for that move."""
-    wanted = wanted_resources(before, group.id)
-    is_stopping = any(resource.state is ResourceState.OFFLINE_PENDING for resource in wanted)
-    return not _awaits_restart(wanted) and not (is_stopping and knew_of_move)
+def is_stopping(config: Config, group: Group) -> bool:
+    """Return whether the owner is stopping a wanted resource of the group."""
+    return any(resource.state is ResourceState.OFFLINE_PENDING for resource in wanted_resources(config, group.id))
 
 
 def is_called_off(before: Config, after: Config, group: Group) -> bool:
     """Return whether a resource that had yet to come online is now stopping, stopped or no longer wanted."""
     wanted = wanted_resources(before, group.id)
-    awaits_restart = _awaits_restart(wanted)
+    is_delayed = awaits_restart(wanted)
     for old in wanted:
         if old.state is ResourceState.ONLINE:
             continue
@@ -38,11 +36,11 @@ def is_called_off(before: Config, after: Config, group: Group) -> bool:
         if state is ResourceState.OFFLINE_PENDING and old.state is not state:
             return True
         has_stopped = state is ResourceState.OFFLINE and old.state is ResourceState.ONLINE_PENDING
-        if (state is None or has_stopped) and not awaits_restart:
+        if (state is None or has_stopped) and not is_delayed:
             return True
     return False
 
 
-def _awaits_restart(resources: list[Resource]) -> bool:
+def awaits_restart(resources: list[Resource]) -> bool:
     """A restart delay can be long, and usually ends without a start if the group is stopped."""
     return any(RestartDue.occurs_in(resource.detail) for resource in resources)

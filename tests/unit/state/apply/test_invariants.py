@@ -427,7 +427,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         stopped=st.booleans(),
     ),
     st.builds(AssignGroup, group=GROUPS, epoch=SMALL, to=NODES, because=TEXTS, counts_as_failover=st.booleans()),
-    st.builds(GroupReleased, group=GROUPS, epoch=SMALL, node=NODES, because=TEXTS),
+    st.builds(GroupReleased, group=GROUPS, epoch=SMALL, node=NODES, because=TEXTS, stopped_ago_ms=SMALL),
     st.builds(RequestFailover, group=GROUPS, epoch=SMALL, resource=RESOURCES, because=TEXTS, at_ms=SMALL),
     st.builds(
         ReportNodeOutage,

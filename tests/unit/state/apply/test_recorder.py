@@ -10,7 +10,7 @@ from clussvc.model.facts.outages import ClientsCutOff, DeletedInService, NodeLos
 from clussvc.model.facts.resources.causes import ForcedFailure, ProcessKilled
 from clussvc.model.facts.resources.details import StartFailed, StaysFailed
 from clussvc.model.facts.serving import CommitsWait, OwnerPaused
-from clussvc.model.ids import RequestId
+from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.objects.networks import Interface
 from clussvc.model.outages.ledger import EMPTY_LEDGER
@@ -112,9 +112,9 @@ class Cluster:
         rows = ((row.earliest_ms, row.began_ms, row.latest_ms, row.ended_ms) for row in self.rows(subject))
         return [tuple(at_ms and (at_ms - START_MS) / 1_000 for at_ms in row) for row in rows]
 
-    def doubts(self):
+    def doubts(self, subject=WEB):
         """Return the periods of doubt of all rows."""
-        doubts = (doubt for row in self.rows() for doubt in row.doubts)
+        doubts = (doubt for row in self.rows(subject) for doubt in row.doubts)
         return [tuple(round((at_ms - START_MS) / 1_000, 1) for at_ms in doubt) for doubt in doubts]
 
 
@@ -165,6 +165,43 @@ def test_a_move_is_dated_by_its_owners(cluster):
     (row,) = cluster.rows()
     assert [(13, 13, 15, 18)] == cluster.times()
     assert (True, True, "NODE2") == (row.planned, StoppedToMove.occurs_in(row.cause), row.new_node)
+
+
+def test_a_late_release_is_dated_by_the_end_of_the_stop(cluster):
+    cluster.do(10, MOVE)
+    cluster.report(11, {SITE: STOPPING})
+    cluster.do(15, updates.GroupReleased(group=WEB, epoch=1, node=N1, because="a test", stopped_ago_ms=3_000))
+
+    assert [(11, 11, 12, None)] == cluster.times()
+
+
+def test_a_report_between_a_stop_and_its_late_release_does_not_date_the_stop(cluster):
+    cluster.do(10, MOVE)
+    cluster.report(14, {})
+    cluster.do(15, updates.GroupReleased(group=WEB, epoch=1, node=N1, because="a test", stopped_ago_ms=3_000))
+
+    assert [(10, 10, 12, None)] == cluster.times()
+
+
+@pytest.mark.parametrize(("moves", "doubts"), [(True, []), (False, [(11, 15)])])
+def test_a_further_resource_puts_a_restart_in_doubt_but_not_a_stop_for_a_move(moves, doubts):
+    cluster = Cluster(three_nodes())
+    cluster.do(0, updates.OnlineGroup(group=SQL, to=None))
+    cluster.report(1, {member.id: ONLINE for member in cluster.config.resources_of(SQL)})
+    if moves:
+        cluster.do(10, replace(MOVE, group=SQL))
+    cluster.report(11, {APP: OFFLINE, DISK: STOPPING})
+    extra = ResourceId("extra")
+    cluster.config = replace(
+        cluster.config,
+        resources={
+            **cluster.config.resources,
+            extra: replace(cluster.config.resources[DISK], id=extra, name=extra, persistent_state=False, state=OFFLINE),
+        },
+    )
+    cluster.do(15, updates.OnlineResource(resource=extra))
+
+    assert doubts == cluster.doubts(SQL)
 
 
 def test_without_ages_the_bounds_are_wider(cluster):
