@@ -12,9 +12,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:  # Short-lived processes import this module, and rarely cut anything.
-    from clussvc.model.security.redaction import Redactor
-
-if TYPE_CHECKING:  # Short-lived processes import this module, and rarely cut anything.
     from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.security.redaction import Redactor
 
@@ -89,7 +86,8 @@ def redactor() -> Redactor:
 
     resources = _known.properties.copy().values()
     secrets = frozenset[str]().union(*(properties.secrets for resource in resources for properties in resource))
-    current = built[1] if built is not None and built[1].values == secrets else Redactor(secrets)
+    previous = Redactor() if built is None else built[1]
+    current = previous if previous.values == secrets else previous.with_values(secrets)
     _known.built = version, current
     return current
 

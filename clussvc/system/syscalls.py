@@ -11,8 +11,9 @@ import ctypes
 import os
 import signal
 import socket
+import struct
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -28,6 +29,7 @@ _CLONE_NEWUTS = 0x04000000
 _TFD_TIMER_ABSTIME = 1
 _TFD_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
 _MFD_CLOEXEC = 1
+_SO_ATTACH_FILTER = 26
 
 # glibc has wrappers for these only since 2.36. The numbers are the same on all architectures but Alpha, IA-64 and MIPS.
 _SYS_PIDFD_SEND_SIGNAL = 424
@@ -157,3 +159,14 @@ def private_host_name(name: str) -> Iterator[None]:
             _check(LIBC.setns(original, _CLONE_NEWUTS), "setns")
     finally:
         os.close(original)
+
+
+def attach_socket_filter(wire: socket.socket, instructions: Sequence[tuple[int, int, int, int]]) -> None:
+    """Have the kernel drop what a classic BPF program rejects. Raises OSError.
+
+    Each instruction is its code, the jumps if true and if false, and its operand.
+    """
+    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *instruction) for instruction in instructions))
+    # The structure holds a pointer, so it uses native alignment.
+    fields = struct.pack("@HP", len(instructions), ctypes.addressof(program))
+    wire.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, fields)

@@ -26,6 +26,7 @@ from clussvc.model.security.secrets import MASK, embedded_secrets, hint_position
 from clussvc.model.security.value_search import (
     LENGTH_MIN,
     WORD_BELOW,
+    ExtendedSearch,
     Range,
     TextIndex,
     ValueSearch,
@@ -44,6 +45,8 @@ CLEAN_LENGTH_MAX: Final = 300
 """Limits of the cache of texts in which no pattern matched. Names and reasons recur in line after line, and an event is
 redacted both for the service log and for the history.
 """
+ADDED_FACTOR: Final = 4
+"""An index of n values is built again once more than the square root of this many times n have been added."""
 LOG_FIELDS_MAX: Final = 8_192
 """Limit of the cache of redacted fields. Most fields of the service log recur in line after line."""
 
@@ -60,7 +63,18 @@ class Redactor:
         self.values = frozenset(values)
         self.names = frozenset(each.casefold() for each in names)
         self._search: ValueSearch | None = None
+        self._base: Redactor | None = None
+        """A redactor for most of the values, whose index is used again."""
         self._clean: set[str] = set()
+
+    def with_values(self, values: frozenset[str]) -> Redactor:
+        """Return a redactor for other values. Adding n secrets one by one does not build n whole indexes."""
+        successor = Redactor(values, self.names)
+        base = self._base or self
+        added = len(values) - len(base.values)
+        if base._search is not None and added * added <= ADDED_FACTOR * len(base.values) and base.values < values:
+            successor._base = base
+        return successor
 
     @property
     def search(self) -> ValueSearch:
@@ -70,8 +84,11 @@ class Redactor:
     def build_index(self) -> ValueSearch:
         """Build ``search`` now, unless that was done. Otherwise its first use does."""
         if self._search is None:
-            secrets = (value for value in self.values if len(value) >= LENGTH_MIN)
-            self._search = ValueSearch(variant for secret in secrets for variant in _variants_of(secret))
+            base = self._base
+            values = self.values if base is None else self.values - base.values
+            secrets = (value for value in values if len(value) >= LENGTH_MIN)
+            variants = (variant for secret in secrets for variant in _variants_of(secret))
+            self._search = ValueSearch(variants) if base is None else ExtendedSearch(variants, base.search)
         return self._search
 
     def by_pattern(self, text: str) -> str:

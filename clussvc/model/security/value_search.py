@@ -102,6 +102,28 @@ class ValueSearch:
         return text[start:end] in self._secrets
 
 
+class ExtendedSearch(ValueSearch):
+    """An index of a few more secrets than another one has, which is much cheaper to build than one of all."""
+
+    def __init__(self, secrets: Iterable[str], base: ValueSearch) -> None:
+        super().__init__(secrets)
+        self._base = base
+        self.length_max = max(self.length_max, base.length_max)
+
+    def candidates(self, text: str) -> Candidates:
+        """Return the candidates of both indexes."""
+        own, other = super().candidates(text), self._base.candidates(text)
+        return {width: sorted({*own.get(width, ()), *other.get(width, ())}) for width in own.keys() | other.keys()}
+
+    def ranges(self, text: str, candidates: Candidates | None = None) -> list[Range]:
+        """Return the ranges of both indexes."""
+        return merged([*super().ranges(text, candidates), *self._base.ranges(text, candidates)])
+
+    def unfinished_from(self, text: str, candidates: Candidates | None = None) -> int:
+        """Return the earlier position of both indexes."""
+        return min(super().unfinished_from(text, candidates), self._base.unfinished_from(text, candidates))
+
+
 class _Beginnings:
     """An index that finds the beginnings of long secrets."""
 

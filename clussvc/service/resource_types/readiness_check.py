@@ -44,7 +44,7 @@ DUTIES_ROUND_S: Final = 60.0
 PAUSE_S: Final = 5.0
 """Delay between a configuration change and its check. Changes come in bursts, which are then checked together."""
 PAUSES_MAX: Final = 12
-"""How many such delays a long move can cause. A check of thousands of resources would take the processor from it."""
+"""How many such delays a move or recovery can cause. A check of thousands of resources would take its processor."""
 REPORTED_MAX: Final = 200
 """Maximum number of unready resources in a report. A larger number is likely to have a single cause."""
 REPORTED_BYTES_MAX: Final = 384 << 10
@@ -53,6 +53,12 @@ REASON_LENGTH_MAX: Final = 300
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
 
 log = structlog.get_logger()
+
+
+def _is_in_motion(config: Config) -> bool:
+    if any(group.move is not None for group in config.groups.values()):
+        return True
+    return any(resource.state is ResourceState.ONLINE_PENDING for resource in config.resources.values())
 
 
 def _link_faults(node: Node) -> tuple[str, ...]:
@@ -142,7 +148,7 @@ class ReadinessChecker:
                 log.warning("rehearsal.failed", message=message, because=error.message)
 
     def _pause(self) -> bool:
-        """Wait before a check, and longer while groups keep moving. Return False if the service stops."""
+        """Wait before a check, and longer while groups keep moving or starting. Return False if the service stops."""
         for _ in range(PAUSES_MAX):
             self._changed.clear()
             if not self._stopping.is_set() and not self._outdated.is_set():
@@ -152,7 +158,7 @@ class ReadinessChecker:
                 return False
             if self._outdated.is_set():
                 break
-            if not self._changed.is_set() or all(each.move is None for each in self._config().groups.values()):
+            if not self._changed.is_set() or not _is_in_motion(self._config()):
                 break
         self._changed.clear()
         if self._outdated.is_set():

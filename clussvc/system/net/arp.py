@@ -24,6 +24,7 @@ from typing import Final, Self
 
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.net.conflicts import BROADCAST, CHECK_S, LATE_FRAMES_MAX, describe, find_holder
+from clussvc.system.syscalls import attach_socket_filter
 
 _ETHERTYPE: Final = 0x0806
 _ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
@@ -51,6 +52,18 @@ def find_duplicate(
         return describe(holder or min(listener.probers.difference(own), default=b""))
 
 
+def _frames_about(address: ipaddress.IPv4Address) -> list[tuple[int, int, int, int]]:
+    """Return a socket filter. Without it, n addresses that start together would each read the frames of all n."""
+    return [
+        (0x20, 0, 0, 28),  # load the sender's address
+        (0x15, 2, 0, int(address)),  # ours: accept
+        (0x20, 0, 0, 38),  # load the target's address
+        (0x15, 0, 1, int(address)),  # not ours: drop
+        (0x06, 0, 0, 2048),
+        (0x06, 0, 0, 0),
+    ]
+
+
 class ArpListener:
     """Listens on one interface for claims to an address. Use it as a context manager. Raises OSError."""
 
@@ -61,6 +74,7 @@ class ArpListener:
         """The MAC addresses of other interfaces that were seen probing for the address."""
         self.wire = packet_socket()
         try:
+            attach_socket_filter(self.wire, _frames_about(address))
             self.wire.bind((interface, _ETHERTYPE))
         except OSError:
             self.wire.close()

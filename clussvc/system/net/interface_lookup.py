@@ -26,7 +26,7 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
         names = tuple(link.name for link in links)
         raise ClusterError("no-interface", NoSuchInterface(interface=interface, existing=names))
     route = rtnetlink.route_to(address)
-    known = rtnetlink.addresses(address.version, secondaries=False)
+    known = rtnetlink.subnets(address.version)
     choice = choose_interface(address, named or links, known, routed=route.index if route else 0)
     if typed == address.max_prefixlen:
         choice = replace(choice, prefix=typed) if choice else _place_host_prefix(typed, named, links, route)
@@ -54,6 +54,11 @@ def _place_host_prefix(prefix: int, named: list[Link], links: list[Link], route:
     )
 
 
+def _has_narrower_subnet(peer: IPv4Address | IPv6Address, prefix: int) -> bool:
+    narrower = (own for own in rtnetlink.addresses(peer.version) if own.prefix > prefix)
+    return any(peer in ip_network((own.address, own.prefix), strict=False) for own in narrower)
+
+
 def check_peers_stay_reachable(
     address: IPv4Address | IPv6Address, choice: InterfaceChoice, peers: Iterable[tuple[str, str]]
 ) -> None:
@@ -64,15 +69,12 @@ def check_peers_stay_reachable(
     if choice.in_subnet:
         return
     subnet = ip_network((address, choice.prefix), strict=False)
-    primaries = rtnetlink.addresses(address.version, secondaries=False)
-    own = [ip_network((primary.address, primary.prefix), strict=False) for primary in primaries]
-    narrower = [each for each in own if each.prefixlen > subnet.prefixlen]
     for name, text in peers:
         try:
             peer = ip_address(text.partition("%")[0])
         except ValueError:
             continue
-        if peer in subnet and not any(peer in each for each in narrower):
+        if peer in subnet and not _has_narrower_subnet(peer, choice.prefix):
             problem = PrefixCoversNode(
                 address=str(address),
                 prefix=choice.prefix,

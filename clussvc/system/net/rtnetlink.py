@@ -6,7 +6,6 @@ routing table, and change notifications.
 
 from __future__ import annotations
 
-import array
 import errno
 import functools
 import ipaddress
@@ -18,6 +17,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.system.net import netlink
+from clussvc.system.syscalls import attach_socket_filter
 
 IFF_UP: Final = 0x1
 IFF_LOOPBACK: Final = 0x8
@@ -43,8 +43,6 @@ NO_ROUTE: Final = 0x200
 _ADDRESSES_IN_ONE_BATCH: Final = 24
 """The first batch of a dump has almost 4 KiB, and an address takes at most about 130 bytes."""
 _SCOPE_HOST = 254
-_SO_ATTACH_FILTER = 26
-_INSTRUCTION: Final = struct.Struct("=HBBI")
 _ALL_BUT_ADDITIONS: Final = (
     (0x28, 0, 0, 4),  # load the message type, as if in network byte order
     (0x15, 0, 1, socket.htons(_RTM_NEWADDR)),  # is it RTM_NEWADDR?
@@ -58,6 +56,7 @@ _EXTENDED_MAX: Final = 8192
 _GROUP_LINK, _GROUP_IPV4_ADDRESS, _GROUP_IPV6_ADDRESS = 0x1, 0x10, 0x100
 _LINK: Final = struct.Struct("=BxHiII")
 _ADDRESS: Final = struct.Struct("=BBBBi")
+_PREFIX_AT: Final = 1
 _FLAGS_AT: Final = 2
 _ROUTE: Final = struct.Struct("=BBBBBBBBI")
 _LIFETIMES: Final = struct.Struct("=IIII")
@@ -188,14 +187,22 @@ def kind_of_link(index: int) -> tuple[str, dict[int, bytes]]:
     return kind, netlink.attributes(info.get(_IFLA_INFO_DATA, b""))
 
 
-def addresses(version: int = 4, *, secondaries: bool = True) -> list[Address]:
-    """Return the addresses of this IP version on all interfaces. Raises OSError.
-
-    Without ``secondaries``, an IPv4 subnet of an interface is listed once, however many floating addresses it has.
-    """
-    skipped_flags = _IFA_F_SECONDARY if version == 4 and not secondaries else 0
+def addresses(version: int = 4) -> list[Address]:
+    """Return the addresses of this IP version on all interfaces. Raises OSError."""
     family = socket.AF_INET if version == 4 else socket.AF_INET6
-    return [_without_flags(own) for own in _addresses(family, lambda body: not body[_FLAGS_AT] & skipped_flags)]
+    return [_without_flags(own) for own in _addresses(family, lambda body: True)]
+
+
+def subnets(version: int) -> list[Address]:
+    """Return the addresses that stand for a subnet: no host prefixes, and no IPv4 secondaries. Raises OSError."""
+    family, host_prefix, skipped_flags = (
+        (socket.AF_INET, 32, _IFA_F_SECONDARY) if version == 4 else (socket.AF_INET6, 128, 0)
+    )
+
+    def is_subnet(body: bytes) -> bool:
+        return body[_PREFIX_AT] < host_prefix and not body[_FLAGS_AT] & skipped_flags
+
+    return [_without_flags(own) for own in _addresses(family, is_subnet)]
 
 
 def own_addresses() -> list[OwnAddress]:
@@ -363,10 +370,7 @@ def _subscribe(groups: int, instructions: Sequence[tuple[int, int, int, int]]) -
     try:
         changes.setblocking(False)
         if instructions:
-            program = array.array("B", b"".join(_INSTRUCTION.pack(*instruction) for instruction in instructions))
-            where, length = program.buffer_info()
-            fields = struct.pack("@HP", length // _INSTRUCTION.size, where)
-            changes.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, fields)
+            attach_socket_filter(changes, instructions)
         changes.bind((0, groups))
     except OSError:
         changes.close()

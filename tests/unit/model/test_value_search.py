@@ -143,3 +143,32 @@ def test_a_repeated_field_is_masked_by_value_only_in_the_line_that_quotes_no_cal
     masker = LogMasker(Redactor(["hunter22"]))
 
     assert {0: 'T info a.b name="***"', 1: lines[1]} == {number: masker.line(lines[number]) for number in order}
+
+
+@settings(max_examples=200)
+@given(secrets_and_text())
+def test_an_extended_index_masks_every_whole_secret_and_holds_back_as_much(case):
+    secrets, text = case
+    base = Redactor([*OTHERS, *secrets[1:]])
+    base.build_index()
+
+    extended = base.with_values(frozenset([*OTHERS, *secrets]))
+
+    whole = Redactor(extended.values)
+    assert extended.search.unfinished_from(text) <= whole.search.unfinished_from(text)
+    masked = extended.search.ranges(text)
+    for start, end in whole.search.ranges(text):
+        if text[start:end] in secrets:
+            assert any(first <= start and end <= last for first, last in masked)
+
+
+def test_secrets_that_arrive_one_by_one_are_indexed_far_less_than_quadratically():
+    secrets, redactor = [f"secret-number-{number:04}" for number in range(400)], Redactor()
+
+    with patch("clussvc.model.security.redaction._variants_of", side_effect=lambda secret: {secret}) as indexed:
+        for count, secret in enumerate(secrets, 1):
+            redactor = redactor.with_values(frozenset(secrets[:count]))
+            assert "*** ***" == redactor.by_value(f"{secrets[0]} {secret}")
+
+    assert indexed.call_count < 400 * 400 / 2 / 6
+    assert secrets[0] == redactor.with_values(frozenset(secrets[1:])).by_value(secrets[0])

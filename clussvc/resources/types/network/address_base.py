@@ -614,7 +614,7 @@ class AddressType(ResourceType):
     def _await_subnet(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
         deadline_s = time.monotonic() + SUBNET_TIMEOUT_S
         while self._in_subnet:
-            if choose_interface(address, [link], rtnetlink.addresses(address.version, secondaries=False)):
+            if choose_interface(address, [link], rtnetlink.subnets(address.version)):
                 return
             if time.monotonic() >= deadline_s or self._stopping.wait(SUBNET_POLL_S):
                 return

@@ -7,19 +7,17 @@ BPF filter then drops all other frames in the kernel. The replies are built by :
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import socket
-import struct
 from collections.abc import Sequence
 from typing import Final
 
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.neighbour import announcement, build_reply
 from clussvc.system.net.rtnetlink import Link
+from clussvc.system.syscalls import attach_socket_filter
 
 _ETH_P_ALL, _ETH_P_ARP = 3, 0x0806
 _SOL_PACKET, _PACKET_IGNORE_OUTGOING = 263, 23
-_SO_ATTACH_FILTER: Final = 26
 _FRAME_BYTES_MAX: Final = 256
 """Number of bytes read from a frame. Longer frames are truncated, but every request is shorter than this."""
 _FRAMES_AT_ONCE: Final = 64
@@ -35,7 +33,6 @@ _FILTER: Final = (
     (0x06, 0, 0, _FRAME_BYTES_MAX),
     (0x06, 0, 0, 0),
 )
-"""Classic BPF instructions: code, jump if true, jump if false, operand."""
 
 
 class ArpResponder:
@@ -51,11 +48,7 @@ class ArpResponder:
         """Set by every frame from another machine. The caller clears it."""
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
         try:
-            program = b"".join(struct.pack("=HBBI", *instruction) for instruction in _FILTER)
-            buffer = ctypes.create_string_buffer(program)
-            # The structure holds a pointer, so it uses native alignment.
-            packed = struct.pack("@HP", len(_FILTER), ctypes.addressof(buffer))
-            self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, packed)
+            attach_socket_filter(self._socket, _FILTER)
             # Otherwise the kernel clones every outgoing frame before it runs the filter.
             self._socket.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
             has_ipv6 = any(vip.version == 6 for vip in vips)
