@@ -162,7 +162,7 @@ def _whole_changes(
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
         shown = "the value" if secret else quoted(one.text)
         if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
-            reason = f"{shown} is a Windows path; give a Linux path, such as /usr/local/lib/x"
+            reason = f"{shown} is a Windows path; give a Linux path, such as /srv/data"
             if name == "ScriptFilepath" and (advice := porting_advice(value)):
                 reason = f"{reason}. {advice}"
             return reports.bad_property(owner, name, reason)

@@ -67,6 +67,7 @@ GROUP_LEAVES: Final = frozenset(
     (StateChangeReason.MOVE, StateChangeReason.FAILOVER, StateChangeReason.SHUTDOWN, StateChangeReason.RUNDOWN)
 )
 """Reasons for which the whole group leaves the node. Shares are then not closed one by one, which would delay it."""
+_WINDOWS_GROUPS: Final = ("administrators", "authenticated users", "backup operators", "guests", "power users", "users")
 
 
 class FileShare(ResourceType):
@@ -557,8 +558,13 @@ def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool | 
     problems = []
     for user in users:
         for problem in missing(users=[user]):
-            is_group = not missing(groups=[user])
-            problems.append(
-                with_remedy(problem, f": for the group of that name, write @{user}") if is_group else problem
-            )
+            problems.append(_with_group_hint(problem, user))
     return (*problems, *missing(groups=groups))
+
+
+def _with_group_hint(problem: str, user: str) -> str:
+    if not missing(groups=[user]):
+        return with_remedy(problem, f": for the group of that name, write @{user}")
+    if user.casefold() in _WINDOWS_GROUPS:
+        return with_remedy(problem, ": the built-in groups of Windows do not exist here, so name a group as @GROUP")
+    return problem

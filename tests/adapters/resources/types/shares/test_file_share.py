@@ -277,6 +277,12 @@ def test_the_bare_name_of_a_group_gets_a_hint() -> None:
     assert ("write @users" in group, "@" in unknown) == (True, False)
 
 
+def test_a_built_in_group_of_windows_gets_a_hint() -> None:
+    values = complete_private(FileShare.info, {"Security": ("Administrators", "grant", "F")})
+
+    assert any("@GROUP" in problem for problem in FileShare.ready(values))
+
+
 def test_access_lists_and_hidden_shares(site: Site) -> None:
     access = ("games", "grant", "R", "@daemon", "grant", "C", "nobody", "deny", "F")
     online(site, site.server(), site.share("docs", Security=access), site.share("secret$"))
