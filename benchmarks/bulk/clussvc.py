@@ -18,7 +18,7 @@ from cluster_cli.lab.lab import Lab, Node, environment
 from tests.lab.cluster import Cluster
 
 COMMAND_LIMIT_S: Final = 120.0
-GROUPS_PER_FILE: Final = 300
+GROUPS_PER_FILE: Final = 150
 EVENTS_PER_PAGE: Final = 1000
 PROBLEMS_SHOWN: Final = 5
 
