@@ -158,6 +158,8 @@ class SyncStandbyManager(SyncSetKeeper):
         self._session = session
         self._prepared_in: SqlSession | None = None
         self._standby_slots: str | None = ""
+        self._new_slots: Names = frozenset()
+        """The replicas whose slots the promotion has just created, so that the first rule need not check them."""
         self._password: tuple[str, list[Row]] = ("", [])
         """The password that was set last, and the role's state in the database afterwards."""
         self._effective: str | None = None
@@ -177,6 +179,7 @@ class SyncStandbyManager(SyncSetKeeper):
             self.query(f"select pg_reload_conf(); {END_SLOT_SYNC}")
         self.query("select pg_promote(false)")
         self._prepare_slots(self._counted)
+        self._new_slots = self._counted
         self.query(f"{FORCED_START}; {PRIORITIES}")  # This loads the catalogs into the session.
 
     def begin(self, skipped: Collection[int] = ()) -> None:
@@ -335,7 +338,8 @@ class SyncStandbyManager(SyncSetKeeper):
 
     def _prepare_slots(self, replicas: Names) -> None:
         """Create the replicas' slots. From the next reload on, subscribers get only what these replicas have."""
-        for name in replicas:
+        missing, self._new_slots = replicas - self._new_slots, frozenset()
+        for name in missing:
             create_slot(self.query, name)
         slots = self._slots_for(replicas)
         if slots != self._standby_slots:
