@@ -91,6 +91,7 @@ nav:
       - Disks and file servers:
           - how-to/shared-disks.md
           - how-to/mirrored-disk.md
+          - how-to/volumes.md
           - how-to/file-server.md
           - how-to/windows-clients.md
           - how-to/active-directory.md

@@ -36,6 +36,13 @@ BUILT_IN: Final = (
         object="Mirror",
     ),
     Manifest(
+        word="volume",
+        package=f"{__package__}.types.mirror.volume",
+        help="Mirror a directory between two nodes, without a spare disk.",
+        types=("Mirrored Disk",),
+        object="Volume",
+    ),
+    Manifest(
         word="file-server",
         package=f"{__package__}.types.shares",
         help="Join file servers to Active Directory.",

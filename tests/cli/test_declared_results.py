@@ -31,7 +31,7 @@ OPEN_RESULTS = {
     "Configuration.export": "a configuration document",
     "Configuration.schema": "a JSON Schema",
     **dict.fromkeys(("PostgreSQL.start_job", "PostgreSQL.job", "FileServer.start_job", "FileServer.job"), "a job"),
-    **dict.fromkeys(("Resource.start_job", "Resource.job"), "a job"),
+    **dict.fromkeys(("Resource.start_job", "Resource.job", "Volume.start_discard"), "a job"),
 }
 
 SETUP = """\
@@ -126,6 +126,8 @@ ARGUMENTS = {
     "Operation.preview": (api.node.restart_service("NODE3"),),
     "Token.create": ("deploy", "operator"),
     "Mirror.check_disk": ("NODE1", "/dev/sdd"),
+    "Volume.kept": ("NODE1",),
+    "Volume.start_discard": ("0123abcd", "NODE1", "0" * 8),
 }
 """For the queries that need arguments. The other NLB queries get the farm's name."""
 
@@ -146,6 +148,9 @@ class Cluster(FakeAccess):
             "mirror": {"problems": [], "size_bytes": 1 << 30, "address": "10.0.1.1", "has_data": False},
         }
         replies = super().inquire(question, nodes)
+        if question.get("package") == "volume" and question["start"]["job"] == "inspect_storage":
+            kept = {"id": "0123abcd", "name": "", "size_bytes": 1, "location": "/dev/vg0/clussvc-0123abcd"}
+            return {node: {"state": {"result": [kept]}} for node in replies}
         if (topic := "mirror" if "mirror_id" in question and self.is_set_up else question.get("topic")) not in exact:
             return replies
         return {node: exact[topic] | {"ahead_ms": 0, "came_ms": 1, "left_ms": 1} for node in replies}

@@ -16,6 +16,7 @@ NOT_GUIDES = {
     "getting-started/installation.md",  # tests/systemd/packages/check_quickstart.py
     "operations/ansible.md",
     "how-to/mirrored-disk.md",
+    "how-to/volumes.md",
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
     "operations/rolling-upgrade.md",

@@ -48,6 +48,9 @@ def main(arguments):
             pair.cut(network)
         case ["heal", network]:
             pair.heal(network)
+        case ["test", *options]:
+            environment = {**os.environ, "CLUSSVC_RUNNING_MACHINES": str(pair.directory)}
+            return subprocess.run([sys.executable, "-m", "pytest", *options], env=environment, check=False).returncode
         case ["down"]:
             os.kill(int((pair.directory / "pid").read_text()), signal.SIGTERM)
             wait_for(lambda: not pair.directory.exists(), "the machines are deleted")

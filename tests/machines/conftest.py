@@ -1,5 +1,9 @@
 """Fixtures of the tests on emulated machines."""
 
+import json
+import os
+from pathlib import Path
+
 import pytest
 
 from tests.machines.forming import formed
@@ -8,6 +12,10 @@ from tests.machines.pair import Pair
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    """Two running nodes with a witness."""
+    """Two running nodes with a witness. ``script/test-machines test`` names those that are up already."""
+    if running := os.environ.get("CLUSSVC_RUNNING_MACHINES"):
+        os.environ.update(json.loads(Path(running, "environment").read_text()))
+        yield Pair(Path(running))
+        return
     with formed(Pair(tmp_path_factory.mktemp("machines"))) as made:
         yield made

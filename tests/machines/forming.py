@@ -65,7 +65,9 @@ def formed(pair: Pair) -> Iterator[Pair]:
         second.check(f"clussvc join - --address {second.address}", stdin=token)
         second.start_service()
         wait_nodes_up(first, 2)
-        first.check(f"cluster quorum set-witness witness://{HOST} --credential-file -", stdin=credential)
+        set_witness = f"cluster quorum set-witness witness://{HOST} --credential-file -"
+        if first.run(set_witness, stdin=credential).returncode:
+            first.check(set_witness, stdin=credential)  # On a busy host, its test of the witness can be too slow.
         wait_witness_open(first)
         # Under emulation, the process that checks a change can need more than its 10 s just to start.
         allowed = run_cli(first.admin_socket, ["/priv", "AllowCheckTimeouts=1"])

@@ -28,6 +28,8 @@ HOST = "10.77.0.1"
 SECOND_HOST = "10.78.0.1"
 NETWORKS = ("cluster", "replication")
 DISKS_MB = {"vda": 2048, "vdb": 256, "vdc": 256, "vdd": 512}
+FSTAB = "/etc/fstab.machine"
+"""What a machine mounts at boot, if a test has written this file. Its /etc/fstab is the host's."""
 POLL_S = 2.0
 """Interval of polling, which takes processor time from the machine."""
 LIMIT_S = 900.0
@@ -127,6 +129,7 @@ class Machine:
         if not self.is_on:
             self.power_on()
         self.wait_booted()
+        self.check(f"test ! -e {FSTAB} || mount --all --fstab {FSTAB}")
         if self.run("test -e /etc/clussvc/node.toml").returncode == 0:
             self.start_service()
 

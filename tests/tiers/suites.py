@@ -64,7 +64,7 @@ def _emulated(name: str, contents: str, minutes: int, *options: str) -> Suite:
 
 
 def _mirrored(name: str, contents: str, minutes: int, keywords: str) -> Suite:
-    tests = ("tests/machines/test_mirrored_disk.py", "-k", keywords)
+    tests = ("tests/machines/test_mirrored_disk.py", "tests/machines/test_volume.py", "-k", keywords)
     return _scripted(name, contents, minutes, script=("script/test-machines",), script_defaults=tests)
 
 
@@ -119,7 +119,7 @@ SUITES = (
     _emulated("volumes", "LVM, LUKS and growing disks", 20, "--volumes"),
     _emulated("multipath", "disks with several paths", 20, "--multipath"),
     _emulated("apparmor", "the resource types under AppArmor", 33, "--apparmor"),
-    _mirrored("machines", "the Mirrored Disk on two emulated machines", 25, f"not ({_MIRROR_FAULTS})"),
+    _mirrored("machines", "the Mirrored Disk and volumes on two emulated machines", 40, f"not ({_MIRROR_FAULTS})"),
     _mirrored("mirror-faults", "failed disks and split brain of the Mirrored Disk", 25, _MIRROR_FAULTS),
     _scripted(
         "self-fencing",

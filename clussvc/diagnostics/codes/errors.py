@@ -354,7 +354,7 @@ STORAGE: Final = {
     "database-unusable": (
         "The configuration database cannot be opened or written. Check the directory's permissions and free space."
     ),
-    "disk-full": "The disk with the node's data, or with a database, is full. Free some space, or enlarge it.",
+    "disk-full": "The disk with the node's data, a database or a volume is full. Free some space, or enlarge it.",
     "folder-not-empty": "A new node's data directory has files of an earlier one. Empty it.",
     "journal-damaged journal-missing journal-snapshot-mismatch": (
         "The node's Raft log is damaged, missing, or does not fit its snapshot. Evict the node and add it again, or"
@@ -621,6 +621,7 @@ DATA: Final = {
     "target-unusable": "At the restore's target, a DROP DATABASE has already destroyed data. Choose an earlier target.",
     "unfinished upgrade-unfinished": "A major upgrade of the database has not finished. Finish it, or roll it back.",
     "upgrade-failed": "The upgrade of the database's data has failed. The message has the cause.",
+    "volume-not-found": "There is no such volume.",
 }
 """Databases and mirrored disks."""
 

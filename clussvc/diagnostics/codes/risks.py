@@ -59,6 +59,7 @@ CAUSES: Final = {
     "overwrites-backup": "An existing backup file would be overwritten.",
     "powers-off": "The node would be powered off at once, without moving its groups.",
     "quorum-lost": "Quorum would be lost, and all groups that need it would stop.",
+    "rebuilds-volume": "A copy of a volume that is in sync would be given up before the new one is complete.",
     "redundancy-lost": "The cluster would tolerate fewer failures afterwards, or a node would have no fence device.",
     "replica-lags": "The target's replica lags. If it does not catch up, the group returns to its node.",
     "resets-log": "Changes that are only in the damaged quorum log are lost.",

@@ -95,6 +95,7 @@ DATA: Final = {
     "slots": "A replication slot could not be created or kept as configured.",
     "tls": "The server's certificate cannot be used, or expires soon.",
     "upgrade": "mariadb-upgrade has failed. Remove the cause, and restart the resource.",
+    "volume-space": "The storage of a volume cannot grow, or has lost reserved space. Free some space on the node.",
     "waiting": "The synced folder waits for a node that may have a newer copy.",
     "writes": "The primary's disk does not complete writes, and no other node can take over.",
 }

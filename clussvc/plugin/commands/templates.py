@@ -54,7 +54,13 @@ _MIRROR_VALUES: Final = {
     "mirror": {"default": "", "help": "in place of disk: a blank local disk of two nodes to mirror, such as /dev/sdb"},
     "mirror_network": {"default": "", "help": "with mirror: the network of the replication link, such as 10.0.1.0/24"},
 }
+_VOLUME_VALUES: Final = {
+    "volume": {"default": "", "help": "in place of disk: the size of a mirrored volume, such as 10GB or /srv/app:10GB"},
+    "volume_group": {"default": "", "help": "with volume: the LVM volume group that holds it, in place of a file"},
+}
 """The values that every template with a disk takes as well."""
+VOLUME_DISK: Final = "/dev/volume"
+"""The value of ``disk`` that stands for a volume, until its resource is replaced."""
 _FENCING_VALUE: Final = "fencing_required"
 _FENCING_HELP: Final = "0 to accept a disk that no reservation, lock or fence device protects"
 
@@ -217,7 +223,9 @@ class Template:
         return links
 
     def _with_mirror_as_disk(self, given: Mapping[str, str]) -> Mapping[str, str]:
-        """Let ``mirror`` stand for ``disk``. ``creation.in_place_of_disk`` then replaces the resource."""
+        """Let ``mirror`` or ``volume`` stand for ``disk``. ``in_place_of_disk`` then replaces the resource."""
+        if self.takes_volume:
+            given = self._with_volume_as_disk(given)
         if "mirror_network" not in self.values:
             return given
         if given.get("mirror") and given.get("disk"):
@@ -229,6 +237,26 @@ class Template:
                 Win32.INVALID_PARAMETER, f"Template {self.name}: mirror_network needs mirror=DEVICE.", "bad-argument"
             )
         return {**given, "disk": given["mirror"]} if given.get("mirror") else given
+
+    @property
+    def takes_volume(self) -> bool:
+        """Whether ``volume`` stands for the disk. A template may have a value of its own with that name."""
+        return "volume" in self.values and self.values["volume"].help == _VOLUME_VALUES["volume"]["help"]
+
+    def _with_volume_as_disk(self, given: Mapping[str, str]) -> Mapping[str, str]:
+        volume = given.get("volume", "")
+        path = volume.rpartition(":")[0]
+        problem = ""
+        if volume and (given.get("disk") or given.get("mirror")):
+            problem = "give only one of disk, mirror and volume"
+        elif path and given.get("mount", path) != path:
+            problem = "give the path either in volume or in mount"
+        elif not volume and given.get("volume_group"):
+            problem = "volume_group needs volume=SIZE"
+        if problem:
+            raise CommandFailed(Win32.INVALID_PARAMETER, f"Template {self.name}: {problem}.", "bad-argument")
+        mount = {"mount": path} if path and "mount" in self.values else {}
+        return {**given, **mount, "disk": VOLUME_DISK} if volume else given
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""
@@ -366,9 +394,10 @@ def _content(path: Path, paths: Mapping[str, Path]) -> dict[str, Any]:
             raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}
         content["resources"] = [*base["resources"], *content["resources"]]
-    disks = (each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == DISK_KIND)
-    if "{disk}" in disks and not _MIRROR_VALUES.keys() & content.get("values", {}).keys():
-        content["values"] = {**content.get("values", {}), **_MIRROR_VALUES}
+    disks = [each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == DISK_KIND]
+    for added in (_MIRROR_VALUES, _VOLUME_VALUES):
+        if "{disk}" in disks and not added.keys() & content.get("values", {}).keys():
+            content["values"] = {**content.get("values", {}), **added}
     if any(_names_shared_disk(each.get("private", {})) for each in content["resources"]):
         content.setdefault("values", {}).setdefault(_FENCING_VALUE, {"default": "", "help": _FENCING_HELP})
     return content

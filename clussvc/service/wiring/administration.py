@@ -17,6 +17,7 @@ from clussvc.service.runtime import SystemClock
 from clussvc.service.workers.audit import AuditTrail
 from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.operations import OperationWorker
+from clussvc.service.workers.volume_repair import VolumeRepairWorker
 from clussvc.setup.node_config import NodeConfig
 from clussvc.system.service_log.log import record_to_log
 
@@ -32,6 +33,7 @@ class Administration:
         self.console = ConsoleManager(file)
         self.audit = AuditTrail(backend, clock, record_to_log)
         self._operations = OperationWorker(backend)
+        self._volume_repair = VolumeRepairWorker(backend)
         self._patch_scheduler = PatchScheduler(backend)
         self._restore_tests = RestoreTestScheduler(backend)
 
@@ -42,6 +44,7 @@ class Administration:
     def use_stored_config(self, config: Config) -> None:
         """Act on the configuration that the node starts with. The metrics receive it separately."""
         self._operations.update_config(config)
+        self._volume_repair.update_config(config)
         self._patch_scheduler.update_config(config)
         self._restore_tests.update_config(config)
         self._server.update_config(config)
@@ -55,12 +58,14 @@ class Administration:
         self.console.update_config(config)
         self.audit.update_config(config)
         self._operations.update_config(config)
+        self._volume_repair.update_config(config)
         self._patch_scheduler.update_config(config)
         self._restore_tests.update_config(config)
 
     def stop(self) -> None:
         """Stop the schedulers, and then the servers."""
         self._operations.stop()
+        self._volume_repair.stop()
         self._patch_scheduler.stop()
         self._restore_tests.stop()
         self._server.stop()

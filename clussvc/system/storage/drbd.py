@@ -262,6 +262,10 @@ resource {self.name} {{
         finally:
             self._permit_file.unlink(missing_ok=True)
 
+    def skip_first_sync(self) -> None:
+        """Declare two connected disks equal. DRBD does that only if the metadata of both have never been used."""
+        _must("drbdsetup", "new-current-uuid", str(self.port), "--clear-bitmap")
+
     def demote(self) -> None:
         """Become secondary."""
         _must("drbdsetup", "secondary", self._own_name)
@@ -296,6 +300,10 @@ resource {self.name} {{
         command = "peer-device-options" if self.version >= 9 else "disk-options"
         options = [f"--{name}={value}" for name, value in _rate_options(rate_mb).items()]
         _must("drbdsetup", command, *self._peer_device, *options)
+
+    def record_size(self) -> None:
+        """Record the size of the attached disk, so that its metadata are found after a crash during its growth."""
+        _must("drbdsetup", "check-resize", str(self.port))
 
     def resize(self) -> None:
         """Grow the device to the size of the smaller disk."""

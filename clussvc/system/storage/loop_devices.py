@@ -12,6 +12,7 @@ import contextlib
 import errno
 import fcntl
 import os
+import shutil
 import struct
 from pathlib import Path
 from typing import Final
@@ -19,6 +20,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.files import read_or_empty
+from clussvc.system.process.programs import run_tool
 
 _CONTROL: Final = "/dev/loop-control"
 _GET_FREE: Final = 0x4C82
@@ -61,9 +63,9 @@ def take_lock(file: int, path: str) -> None:
         ) from error
 
 
-def attach(file: int, path: str) -> tuple[str, int]:
+def attach(file: int, path: str, block_bytes: int = 0) -> tuple[str, int]:
     """Attach a file from ``lock`` to a loop device. Returns the device name, and a descriptor that keeps it attached
-    while it is open.
+    while it is open. With ``block_bytes`` 0, the kernel chooses the block size.
 
     Raises ClusterError(``no-loop-device``).
     """
@@ -74,7 +76,7 @@ def attach(file: int, path: str) -> tuple[str, int]:
             found = os.open(device, os.O_RDWR | os.O_CLOEXEC)
             try:
                 info = (0, 0, 0, 0, 0, 0, 0, 0, _AUTOCLEAR | _DIRECT, os.fsencode(path)[-63:], b"", b"", 0, 0)
-                fcntl.ioctl(found, _CONFIGURE, _NUMBERS.pack(file, 0, *info))
+                fcntl.ioctl(found, _CONFIGURE, _NUMBERS.pack(file, block_bytes, *info))
             except OSError:
                 os.close(found)  # Another process took the device first.
                 raise
@@ -83,6 +85,19 @@ def attach(file: int, path: str) -> tuple[str, int]:
         "no-loop-device",
         f"this node has no free loop device for {path}: load the kernel module loop, or detach others",
     )
+
+
+def missing_module() -> str:
+    """Return why this node has no loop devices, with the remedy, or an empty string."""
+    if os.path.exists(_CONTROL) or (shutil.which("modprobe") and not run_tool(("modprobe", "-n", "loop"), 30)[0]):
+        return ""
+    return f"the kernel {os.uname().release} has no module loop: install it, or use a volume group"
+
+
+def load() -> None:
+    """Load the kernel module where no udev does that on demand. A failure shows in ``attach``."""
+    if not os.path.exists(_CONTROL) and shutil.which("modprobe"):
+        run_tool(("modprobe", "loop"), 30)
 
 
 def _free_device() -> str:
@@ -111,6 +126,11 @@ def writers_of(file: str) -> list[str]:
 def has_barrier(device: str) -> bool:
     """Return whether a loop device is limited to BARRIER_BYTES."""
     return read_or_empty(Path("/sys/block", os.path.basename(device), "loop/sizelimit")) == str(BARRIER_BYTES)
+
+
+def uses_direct_io(device: str) -> bool:
+    """Return whether a loop device bypasses the page cache. The kernel silently falls back if the file cannot."""
+    return read_or_empty(Path("/sys/block", os.path.basename(device), "loop/dio")) == "1"
 
 
 def limit_size(device: str, limit_bytes: int) -> None:

@@ -170,6 +170,50 @@ def remove_mapping(device: str) -> None:
             raise ClusterError("still-running", f"the volume {device} cannot be deactivated: {output}")
 
 
+def local_free_bytes(group: str) -> int:
+    """Return the free space of a volume group that only this node uses. Raises ClusterError(``no-disk``)."""
+    rows = _report("vgs", "vg_free,vg_shared,vg_tags", group)
+    if not rows:
+        raise ClusterError("no-disk", f"there is no volume group {group}: create it, or name another one")
+    free, shared, tags = rows[0]
+    if shared == "1" or "clussvc-" in tags:
+        raise ClusterError("no-disk", f"the volume group {group} is on shared storage: name one on local disks")
+    return int(free)
+
+
+def volume_sizes(group: str = "") -> dict[tuple[str, str], int]:
+    """Return the size in bytes by volume group and logical volume. Raises ClusterError."""
+    rows = _report("lvs", "vg_name,lv_name,lv_size", *filter(None, [group]))
+    return {(in_group, volume): int(size) for in_group, volume, size in rows}
+
+
+def _report(command: str, columns: str, *names: str) -> list[list[str]]:
+    options = ("--noheadings", "--binary", "--units", "b", "--nosuffix", "--separator", "|")
+    _, output = _run_lvm(command, *options, "-o", columns, *names)
+    rows = (line.strip().split("|") for line in output.splitlines())
+    return [row for row in rows if len(row) == columns.count(",") + 1]
+
+
+def create(group: str, volume: str, size_bytes: int) -> None:
+    """Create a fully allocated volume, rounded up to whole extents. Raises ClusterError(``no-disk``)."""
+    _lvm("lvcreate", "--yes", "--name", volume, "--size", f"{size_bytes}b", group)
+
+
+def rename(group: str, volume: str, new_name: str) -> None:
+    """Rename a volume. Raises ClusterError(``no-disk``)."""
+    _lvm("lvrename", group, volume, new_name)
+
+
+def extend(group: str, volume: str, size_bytes: int) -> None:
+    """Enlarge a volume to this size. Raises ClusterError(``no-disk``)."""
+    _lvm("lvextend", "--size", f"{size_bytes}b", f"{group}/{volume}")
+
+
+def remove(group: str, volume: str) -> None:
+    """Delete a volume. Raises ClusterError(``no-disk``), also if it is in use."""
+    _lvm("lvremove", "--yes", f"{group}/{volume}")
+
+
 def _own_system_id() -> str:
     _, output = _run(("lvm", "systemid"))
     found = output.rpartition("system ID:")[2].strip()

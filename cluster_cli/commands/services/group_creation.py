@@ -95,7 +95,7 @@ def _resources(
     changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
-    return template_changes.with_mirror(session, changes, given)
+    return template_changes.with_mirror(session, template, changes, given)
 
 
 def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:

@@ -33,8 +33,12 @@ def _in_use(session: Session, type_name: str, folders: list[str]) -> set[str]:
     return used
 
 
-def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
-    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
+def with_mirror(session: Session, template: Template, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
+    """Return a template's changes with a mirrored disk in place of the shared one, for ``mirror`` or ``volume``."""
+    if template.takes_volume and given.get("volume"):
+        from clussvc.resources.types.mirror.volume import template_value
+
+        return template_value.in_place_of_disk(session, changes, given)
     if not given.get("mirror"):
         return changes
     from clussvc.resources.types.mirror.commands.creation import in_place_of_disk

@@ -402,6 +402,8 @@ def test_a_database_command_refuses_a_group_of_another_kind(line, run, access):
 def test_no_command_is_left_untested():
     lines = [*TOUR.splitlines(), *NEED_MORE, *OF_REPLICATED_SERVICES, "nlb explain"]  # In the screen nlb-linux-style.
     lines += ["task list", "task show Job", "task run Job"]  # In tests/cli/next_steps/test_tasks.py.
+    # In tests/cli/mirror/test_volumes.py.
+    lines += [f"volume {verb}" for verb in ("list", "create", "resize", "rebuild", "kept", "discard")]
     tested = {program.split(shlex.split(line)).path for line in lines}
 
     assert [] == [path for path, _ in program.all_commands() if path not in tested]

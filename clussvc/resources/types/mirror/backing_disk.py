@@ -133,6 +133,16 @@ class DiskRecord:
         """It exists after an I/O error. DRBD's handler creates it as well, even if the cluster service is gone."""
         self._alone_file = self._label_file.with_suffix(".alone")
 
+    @property
+    def exists(self) -> bool:
+        """Whether this node has had a disk of the mirror in sync."""
+        return self._label_file.exists()
+
+    def forget(self) -> None:
+        """Delete the record, because the disk has been deleted."""
+        for path in (self._alone_file, self.failure_file, self._label_file):
+            path.unlink(missing_ok=True)
+
     def trust(self, label: int) -> Trust:
         """Judge the disk with this label."""
         if self._label_file.exists() and self._label_file.read_text().strip() != f"{label:016x}":

@@ -26,7 +26,7 @@ def answer(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mappin
         problems = [drbd.missing_software(), of_disk]
     except ClusterError as error:
         problems = [of_disk := error.message]
-    address = _address_in(network, node_addresses) if network else node_addresses[0]
+    address = address_in(network, node_addresses)
     if not address:
         problems.append(f"it has no address in {network}: configure one, or choose another network")
     problems += missing(programs=question["programs"], ports=question["ports"])
@@ -38,8 +38,13 @@ def answer(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mappin
     }
 
 
-def _address_in(network: str, node_addresses: Sequence[str]) -> str:
-    """Return an address of the node in the network. Its own ones are preferred, because others may be floating."""
+def address_in(network: str, node_addresses: Sequence[str]) -> str:
+    """Return an address of the node in the network. Its own ones are preferred, because others may be floating.
+
+    Without a network, it is the first address of the node.
+    """
+    if not network:
+        return node_addresses[0]
     wanted = ipaddress.ip_network(network, strict=False)
     found = [each for each in own_addresses() if each.address in wanted and not each.temporary]
     found.sort(key=lambda each: (str(each.address) not in node_addresses, each.secondary))

@@ -19,6 +19,7 @@ from typing import Final, Protocol
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.facts.replicas.mirrors import DiskUnusable, FullCopyNeeded
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
+from clussvc.model.suggestions import command
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.mirror import backing_disk
 from clussvc.resources.types.mirror.rules import (
@@ -33,6 +34,7 @@ from clussvc.resources.types.mirror.rules import (
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
 from clussvc.resources.types.mirror.values import usable_bytes
+from clussvc.resources.types.mirror.volume_storage import storage_of
 from clussvc.system import cancellation
 from clussvc.system.storage.drbd import Device, Metadata
 from clussvc.system.storage.file_systems import rescan_size, size_of
@@ -47,6 +49,8 @@ REJECTIONS_MAX: Final = 3
 """After this many refused connections, a disk outside the set is treated as blank."""
 REMOVAL_ATTEMPTS: Final = 5
 STEP_WARNING: Final = "mirror-step"
+SPACE_WARNING: Final = "volume-space"
+SPACE_RETRY_S: Final = 30.0
 
 RUNNING: Final[dict[int, LocalMirror]] = {}
 """The latest mirror of this monitor on each port."""
@@ -96,6 +100,10 @@ class LocalMirror:
         self.abandoned = False
         """Set when the disk is detached on purpose. The device is then created again."""
         self._record = backing_disk.DiskRecord(settings.mirror_id)
+        self._storage = storage_of(settings.mirror_id, settings.volume_group) if settings.size_bytes else None
+        self.creates_storage = False
+        """True while new storage is filled with zeros, which can take long."""
+        self._space_retry_s = 0.0
         self._label = 0
         self._label_recorded = False
         self._timeout_s = 0
@@ -117,6 +125,11 @@ class LocalMirror:
     def device(self) -> Device:
         """The DRBD device."""
         return self.settings.device
+
+    @property
+    def is_volume(self) -> bool:
+        """Whether the cluster creates the storage on both nodes."""
+        return self._storage is not None
 
     @property
     def view(self) -> MirrorView | None:
@@ -148,7 +161,11 @@ class LocalMirror:
 
     def start(self) -> None:
         """Attach the disk and start the thread. Raises ClusterError and OSError."""
-        self._attach()
+        try:
+            self._attach()
+        except BaseException:
+            self._close_storage()
+            raise
         self._thread.start()
 
     def stop(self, limit_s: float) -> None:
@@ -180,6 +197,7 @@ class LocalMirror:
         take_down(self.device)
         self.settings = settings = self.wanted
         device = settings.device
+        self._open_storage()
         self._timeout_s = self._wanted_timeout_s
         self._write_config(self._timeout_s)
         metadata = Metadata(disk=device.disk, minor=device.port, version=device.version)
@@ -200,6 +218,37 @@ class LocalMirror:
         device.attach()
         self._label, self._label_recorded = label, False
         self.abandoned = self._connecting = False
+
+    def _open_storage(self) -> None:
+        """Provide the storage of a volume, and create it if this node has had none."""
+        storage = self._storage
+        if storage is None:
+            return
+        if not storage.size_bytes():
+            if self._record.exists:
+                problem = f"{storage.location} is missing, although this node has had it"
+                raise ClusterError("bad-disk", f"{problem}. Mount or activate its disk, or run: {self._rebuild}")
+            size_bytes = self.settings.size_bytes
+            while self.view is not None and usable_bytes(size_bytes) < self.view.size_bytes:
+                size_bytes += GROWTH_BYTES_MIN
+            self._resource.log_information(f"creating {storage.location}")
+            self.creates_storage = True
+            try:
+                storage.create(size_bytes, self._resource.report_progress)
+            finally:
+                self.creates_storage = False
+        storage.open(self.name)
+
+    def _close_storage(self) -> None:
+        if self._storage is not None:
+            with contextlib.suppress(OSError):
+                self._storage.close()
+
+    @property
+    def _rebuild(self) -> str:
+        """The command that deletes this copy of a volume, and copies the data anew."""
+        node = self._resource.node_name
+        return f"{command('volume', 'rebuild', self.name)} --from {node} --to {node}"
 
     def _refuse_other_file_system(self) -> None:
         """Raise ClusterError if the disk is no old copy of the owner's data, although it has the mirror's id.
@@ -241,6 +290,7 @@ class LocalMirror:
         finally:
             self._stop_watching()
         self._remove()
+        self._close_storage()
 
     def _remove(self) -> None:
         # A termination does not wait for this, and then kills the resource's processes, including a command of DRBD.
@@ -293,7 +343,7 @@ class LocalMirror:
                         self.device.demote()
                 return False
             acted = owner.step(state) or self._apply_rate() or self._apply_settings()
-            return acted or self._apply_timeout(state) or self._follow_growth(state)
+            return acted or self._apply_timeout(state) or self._follow_size(state)
         if self._stopping:
             return False
         if state is not None and not self.abandoned and self._apply_rate():
@@ -301,7 +351,7 @@ class LocalMirror:
         if state is None or self.abandoned or (state.held and not state.primary) or self.wanted != self.settings:
             self._attach_again()
             return not self._stopping
-        return self._standby_step(state) or self._apply_timeout(state) or self._follow_growth(state)
+        return self._standby_step(state) or self._apply_timeout(state) or self._follow_size(state)
 
     def _attach_again(self, *, as_blank: bool = False) -> None:
         try:
@@ -372,9 +422,12 @@ class LocalMirror:
 
     def _keep_disk(self) -> None:
         disk = self.device.disk
+        remedy = f"erase it and start the replica: {backing_disk.erase_command(disk)}"
+        if self._storage is not None:
+            disk, remedy = self._storage.location, f"and then run: {self._rebuild}"
         self._resource.failed(
             f"{disk} has writes that a forced promotion left out, and is kept. Copy what you need (mount -r"
-            f" -t ext4,xfs), erase it and start the replica: {backing_disk.erase_command(disk)}"
+            f" -t ext4,xfs), {remedy}"
         )
         self._stopping = True
 
@@ -401,10 +454,29 @@ class LocalMirror:
             self._resource.tell_standings([ReplicaStatus(node=node, fitness=-1, words=DiskUnusable(problem=problem))])
         self._reported_problem = problem
 
+    def _follow_size(self, state: DrbdState) -> bool:
+        may_grow = state.mirrored and not state.verifying and (state.primary or state.peer_primary)
+        self._allocate_storage(may_grow=may_grow)
+        return may_grow and self._follow_growth(state)
+
+    def _allocate_storage(self, *, may_grow: bool) -> None:
+        """Keep the space of a volume reserved, and enlarge it when DRBD can move its metadata to the new end."""
+        storage = self._storage
+        if storage is None or time.monotonic() < self._space_retry_s:
+            return
+        try:
+            storage.reallocate()
+            if may_grow and size_of(self.device.disk) < self.wanted.size_bytes:
+                self.device.record_size()
+                storage.grow(self.wanted.size_bytes)
+        except (ClusterError, OSError) as error:
+            self._space_retry_s = time.monotonic() + SPACE_RETRY_S
+            self._resource.raise_warning(SPACE_WARNING, error_text(error))
+        else:
+            self._resource.clear_warning(SPACE_WARNING)
+
     def _follow_growth(self, state: DrbdState) -> bool:
         """Offer DRBD the new size of the local disk. The device grows when the second node has done so."""
-        if not state.mirrored or state.verifying or not (state.primary or state.peer_primary):
-            return False
         with contextlib.suppress(OSError):
             rescan_size(os.path.realpath(self.device.disk))  # unguarded: a block device
             size = size_of(self.device.disk)

@@ -10,32 +10,36 @@ import contextlib
 import dataclasses
 import functools
 import os
+import sys
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.plugin.types.base import LocalCopy, Resource, text_property
+from clussvc.plugin.types.base import LocalCopy, Resource, text_property, values_of
 from clussvc.plugin.types.config_check import Trial
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.disk import layers, mount_point, properties
 from clussvc.resources.types.disk.fsck import run_with_progress
 from clussvc.resources.types.disk.physical_disk import RUNDOWN_SYNC_S, SYNC_S, PhysicalDisk
-from clussvc.resources.types.mirror import backing_disk, held_writes
+from clussvc.resources.types.mirror import backing_disk, contents, held_writes
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror, demote
-from clussvc.resources.types.mirror.owner import MirrorOwner
-from clussvc.resources.types.mirror.values import MIRRORED_DISK
+from clussvc.resources.types.mirror.owner import NO_LIMIT_MS, MirrorOwner
+from clussvc.resources.types.mirror.values import MIRRORED_DISK, VOLUME_LEVEL
 from clussvc.system import cancellation
+from clussvc.system.process.run_as import owner_ids
 from clussvc.system.storage import drbd
 from clussvc.system.storage.file_systems import KINDS, FileSystem, recognise, size_of
 
 REPLICA_TIMEOUT_MS: Final = 60_000
+OWNER_TIMEOUT_MS: Final = 30_000
+"""The service creates a declared user in the background, and the disk starts before the program."""
 DEMOTE_S: Final = 2.0
 """udev opens a device briefly after an unmount, and DRBD stays primary while it is open."""
 MKFS: Final = {"ext4": ("mkfs.ext4", "-q", "-E", "nodiscard"), "xfs": ("mkfs.xfs", "-q", "-K")}
@@ -56,10 +60,24 @@ class MirroredDisk(PhysicalDisk):
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name=MIRRORED_DISK,
         description="A file system that is mirrored between the local disks of two nodes. It replaces a Physical Disk.",
+        version=2,
         private=(
             PropertyInfo(name="Of", kind="S", required=True, doc="The name of its Mirror Replica resource."),
             PropertyInfo(name="FileSystem", kind="S", default="ext4", doc="ext4 or xfs. The first online creates it."),
             *(each for each in PhysicalDisk.info.private if each.name in _AS_PHYSICAL_DISK),
+            PropertyInfo(
+                name="Owner",
+                kind="S",
+                doc="The user, or USER:GROUP, who gets the root directory at each start.",
+                level=VOLUME_LEVEL,
+            ),
+            PropertyInfo(
+                name="CopyFrom",
+                kind="S",
+                doc="NODE=DIRECTORY: files that are copied once, into the empty file system. The directory is kept.",
+                refers_to="node",
+                level=VOLUME_LEVEL,
+            ),
             PropertyInfo(
                 name="Verify",
                 kind="S",
@@ -99,7 +117,7 @@ class MirroredDisk(PhysicalDisk):
         """Check the file system's type, and the properties that a Physical Disk has too."""
         kind = str(values["FileSystem"])
         of_kind = [] if kind in MKFS else [f"FileSystem is {kind!r}; it must be ext4 or xfs"]
-        return [*of_kind, *super().check({**values, "Disk": os.devnull})]
+        return [*of_kind, *contents.problems(values), *super().check({**values, "Disk": os.devnull})]
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
@@ -110,6 +128,10 @@ class MirroredDisk(PhysicalDisk):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the node has the tools for the file system, and can use the mount point."""
         kind, problem = str(values["FileSystem"]), mount_point.obstacle(str(values["MountPoint"]))
+        source = contents.Source.of(values)
+        with contextlib.suppress(OSError):
+            if source is not None and source.clears_mount_point():
+                problem = ""
         programs = ("mount", "blkid", *MKFS.get(kind, ())[:1], *(KINDS[kind].grow[:1] if kind in MKFS else ()))
         return (*missing(programs=programs), *filter(None, [problem]))
 
@@ -127,8 +149,7 @@ class MirroredDisk(PhysicalDisk):
     def online(self) -> None:
         """Promote the local replica, and mount its file system."""
         resource, name = self.resource, text_property(self.resource, "Of")
-        with contextlib.suppress(ClusterError):
-            resource.wait_until(lambda: resource.local_copy(name), limit_ms=REPLICA_TIMEOUT_MS, every_ms=20)
+        self._await_replica(name)
         self._replica = resource.local_copy(name)
         running = (each for each in list(RUNNING.values()) if each.runs and each.name.casefold() == name.casefold())
         self._mirror = mirror = next(running, None)
@@ -137,7 +158,10 @@ class MirroredDisk(PhysicalDisk):
         if mirror.view is None:
             raise ClusterError("not-supported", "a mirrored disk needs the cluster service, and this monitor has none")
         self._owner = owner = MirrorOwner(resource, mirror)
+        source = contents.Source.of(values_of(resource))
         try:
+            if source is not None:
+                contents.clear_mount_point(source)
             super().online()
         except BaseException:
             if mirror.owner is owner and not (self._undo_record or {}).get("device"):
@@ -145,6 +169,49 @@ class MirroredDisk(PhysicalDisk):
             raise
         mirror.note_in_sync()
         owner.mounted = True
+        try:
+            self._prepare_contents(source)
+        except OSError as error:
+            raise ClusterError("not-copied", f"its root directory cannot be prepared: {error_text(error)}") from error
+
+    def _await_replica(self, name: str) -> None:
+        resource = self.resource
+
+        def creates_storage() -> bool:
+            mirrors = list(RUNNING.values())
+            return any(mirror.creates_storage and mirror.name.casefold() == name.casefold() for mirror in mirrors)
+
+        with contextlib.suppress(ClusterError):
+            resource.wait_until(
+                lambda: creates_storage() or resource.local_copy(name), limit_ms=REPLICA_TIMEOUT_MS, every_ms=20
+            )
+            resource.wait_until(lambda: not creates_storage(), limit_ms=NO_LIMIT_MS)
+            resource.wait_until(lambda: resource.local_copy(name), limit_ms=REPLICA_TIMEOUT_MS, every_ms=20)
+
+    def _prepare_contents(self, source: contents.Source | None) -> None:
+        """Apply CopyFrom and Owner to the mounted file system. Raises ClusterError and OSError."""
+        assert self._undo_record is not None
+        point, device = self._undo_record["point"], self._undo_record["device"]
+        if source is not None:
+            with contents.root_directory(point, device) as root:
+                needs_copy = contents.needs_copy(root)
+            if needs_copy:
+                self._copy_in(source, point, device)
+        if owner := text_property(self.resource, "Owner"):
+            user, _, group = owner.partition(":")
+            ids = self.resource.wait_until(lambda: owner_ids(user, group), limit_ms=OWNER_TIMEOUT_MS)
+            with contents.root_directory(point, device) as root:
+                os.fchown(root, *ids)
+
+    def _copy_in(self, source: contents.Source, point: str, device: str) -> None:
+        if source.node.casefold() != self.resource.node_name.casefold():
+            problem = f"{source.directory} of {source.node} has yet to be copied to the disk"
+            raise ClusterError("not-copied", f"{problem}: start the group on {source.node}, or unset CopyFrom")
+        self.resource.log_information(f"copying {source.path} to {point}")
+        argv = (sys.executable, "-P", "-m", contents.__name__, str(source.path), point, device)
+        done = run_with_progress(self.resource, argv, device)
+        if done.status:
+            raise ClusterError("not-copied", f"{source.path} cannot be copied to {point}: {done.output}")
 
     def _disk(self) -> str:
         assert self._mirror is not None

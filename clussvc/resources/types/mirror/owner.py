@@ -94,6 +94,7 @@ class MirrorOwner:
             trust=self._mirror.trust,
             forced=copies.history.forced,
             is_new=not text_property(self._resource, "Signature"),
+            starts_zeroed=self._mirror.is_volume,
         )
 
     def _wait(self, decision: Wait, force: str) -> None:
@@ -122,6 +123,8 @@ class MirrorOwner:
             mirror.device.disconnect()
             self._propose({node})
             mirror.note_alone(is_alone=True)
+        if decision.skip_sync:
+            mirror.device.skip_first_sync()
         mirror.owner = self
         mirror.device.promote(alone=decision.alone, force=decision.force)
         if not self._copies.nodes:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError, error_text
@@ -16,12 +16,15 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
 from clussvc.plugin.types.base import Resource, ResourceType, values_of
+from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.mirror import settings
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
-from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA
+from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, VOLUME_LEVEL, VOLUME_MB_MAX, by_node
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change
 from clussvc.system.storage import drbd
 
 OFFLINE_S: Final = 30.0
@@ -33,7 +36,7 @@ class MirrorReplica(ResourceType):
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name=MIRROR_REPLICA,
-        version=2,
+        version=3,
         description="The local disk of a Mirrored Disk on each of two nodes (DRBD). It runs in a parallel group.",
         private=(
             PropertyInfo(
@@ -88,6 +91,30 @@ class MirrorReplica(ResourceType):
                 doc="The highest speed of a resynchronisation or verification, in MiB per second.",
                 unit="MiB",
             ),
+            PropertyInfo(
+                name="Size",
+                kind="D",
+                maximum=VOLUME_MB_MAX,
+                doc="For a volume: the size of the storage that the cluster creates on both nodes. A larger value"
+                " grows it online.",
+                unit="MiB",
+                level=VOLUME_LEVEL,
+            ),
+            PropertyInfo(
+                name="VolumeGroup",
+                kind="S",
+                doc="For a volume: the LVM volume group of both nodes that holds it. Without one, it is a file in"
+                " /var/lib/clussvc-volumes.",
+                reloadable=False,
+                level=VOLUME_LEVEL,
+            ),
+            PropertyInfo(
+                name="Subnet",
+                kind="S",
+                doc="For a volume: the network in which a node that takes over a copy gets its address. Without one,"
+                " the first address of that node is used.",
+                level=VOLUME_LEVEL,
+            ),
         ),
         resource_class="Storage",
         claims=(
@@ -113,9 +140,24 @@ class MirrorReplica(ResourceType):
         return list(settings.problems(values))
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse to give a volume other storage, which would be empty."""
+        old, new = change.old, change.new
+        if old is None or not old.text("Disks") or old.text("MirrorId") != new.text("MirrorId"):
+            return
+        remedy = "create another volume, and copy the files"
+        if bool(old.number("Size")) != bool(new.number("Size")):
+            yield Verdict.refusal("Size", f"a mirror cannot change between given disks and a volume; {remedy}")
+        elif new.number("Size") < old.number("Size"):
+            yield Verdict.doubt("Size", "a volume does not shrink, so storage that has grown keeps its size")
+        if old.text("VolumeGroup") != new.text("VolumeGroup"):
+            yield Verdict.refusal("VolumeGroup", f"a volume cannot move to other storage; {remedy}")
+
+    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the node has DRBD's tools and kernel module."""
-        return [problem] if (problem := drbd.missing_software()) else []
+        programs = ["lvm" if values.get("VolumeGroup") else "fallocate"] if values.get("Size") else []
+        return [*filter(None, [drbd.missing_software()]), *missing(programs=programs)]
 
     def _settings(self) -> Settings:
         return Settings.of(values_of(self.resource), self.resource.node_name, drbd.load())
@@ -141,7 +183,9 @@ class MirrorReplica(ResourceType):
         if self._mirror is None or self.info.needing_restart(changed):
             return False
         self.check_again()
-        self._mirror.wanted = self._settings()
+        # A node whose disk has been given to another one is about to stop. An error would revert the change.
+        if self.resource.node_name.casefold() in by_node(self.resource.properties["Disks"]):
+            self._mirror.wanted = self._settings()
         return True
 
     def looks_alive(self) -> bool:

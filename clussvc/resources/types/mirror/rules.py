@@ -164,6 +164,8 @@ class Promote:
     """First disconnect, and make this node the only one in the set."""
     force: bool = False
     """Declare the disk up to date."""
+    skip_sync: bool = False
+    """First declare both disks equal, so that nothing is copied."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,15 +200,22 @@ def disk_problem(disk: Disk, trust: Trust, *, only_member: bool) -> str:
 
 
 def promotion(
-    state: DrbdState, *, node: str, in_sync: frozenset[str], trust: Trust, forced: bool, is_new: bool
+    state: DrbdState,
+    *,
+    node: str,
+    in_sync: frozenset[str],
+    trust: Trust,
+    forced: bool,
+    is_new: bool,
+    starts_zeroed: bool = False,
 ) -> Promote | Wait | Refuse:
     """Decide whether the node that owns the group may mount the disk.
 
     ``forced`` means that an administrator has chosen the node in the set. ``is_new`` means that the mirror has never
-    had a file system.
+    had a file system. ``starts_zeroed`` means that both disks read as zeros until DRBD writes to them.
     """
     if not in_sync:
-        return _first_promotion(state, is_new=is_new)
+        return _first_promotion(state, is_new=is_new, starts_zeroed=starts_zeroed)
     if node not in in_sync:
         return Refuse("is out of sync")
     if forced and state.disk is not Disk.MISSING:
@@ -216,12 +225,13 @@ def promotion(
     return Promote(alone=not state.mirrored or state.peer_primary)
 
 
-def _first_promotion(state: DrbdState, *, is_new: bool) -> Promote | Wait | Refuse:
+def _first_promotion(state: DrbdState, *, is_new: bool, starts_zeroed: bool) -> Promote | Wait | Refuse:
     """Decide without a set: for a new mirror, in a rebuilt cluster, and after forced quorum."""
     if state.link is not Link.CONNECTED or state.peer_primary or state.peer_disk in (Disk.MISSING, Disk.UNKNOWN):
         return Wait("the two disks must be compared first, and they are not connected")
     if state.disk is Disk.UP_TO_DATE:
         return Promote(alone=False)
     if state.disk is state.peer_disk is Disk.INCONSISTENT:
-        return Promote(alone=False, force=True) if is_new else BOTH_BLANK
+        skip_sync = starts_zeroed and not state.resyncing
+        return Promote(alone=False, force=True, skip_sync=skip_sync) if is_new else BOTH_BLANK
     return Wait("the other disk is newer, and is being copied to this one")

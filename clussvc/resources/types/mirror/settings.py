@@ -12,7 +12,13 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.waits import Waits
-from clussvc.resources.types.mirror.values import by_node
+from clussvc.resources.types.mirror.values import (
+    VOLUME_DEVICE_PREFIX,
+    VOLUME_GROUP,
+    VOLUME_MB_MIN,
+    by_node,
+    volume_device,
+)
 from clussvc.system.storage.drbd import TIMEOUT_S_MAX, Device
 
 DISK_PATH: Final = re.compile(r"/dev/[\w/.:+=@#-]+", re.ASCII)
@@ -39,6 +45,26 @@ def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
         yield f"MirrorId is {values['MirrorId']!r}; it must be 8 hexadecimal digits"
     if not re.fullmatch(r"[\w+/=-]{16,63}", str(values["Secret"]), re.ASCII):
         yield "Secret must have 16 to 63 characters: letters, digits and + / = - _"
+    yield from _volume_problems(values)
+
+
+def _volume_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
+    disks = set(by_node(values["Disks"]).values())
+    size_mb = int(str(values.get("Size") or 0))
+    volume_group = str(values.get("VolumeGroup") or "")
+    device = volume_device(str(values["MirrorId"]))
+    if size_mb and disks != {device}:
+        yield f"with Size, the cluster creates the storage, so Disks must name {device} on both nodes"
+    if not size_mb and (volume_group or any(disk.startswith(VOLUME_DEVICE_PREFIX) for disk in disks)):
+        yield "Size is missing; a volume needs it, such as Size=10GB"
+    if 0 < size_mb < VOLUME_MB_MIN:
+        yield f"Size must be at least {VOLUME_MB_MIN}MiB"
+    if volume_group and not VOLUME_GROUP.fullmatch(volume_group):
+        yield f"VolumeGroup is {volume_group!r}; it must be the name of an LVM volume group, such as vg0"
+    try:
+        ipaddress.ip_network(str(values.get("Subnet") or "::"), strict=False)
+    except ValueError:
+        yield "Subnet must be a network, such as 10.0.1.0/24"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,6 +79,9 @@ class Settings:
     timeout_s: int = field(compare=False)
     """``PeerTimeout``, or its declared default. Settings that differ only here need no new connection."""
     rate_mb: int
+    size_bytes: int = field(default=0, compare=False)
+    """The size of the storage that the cluster creates; 0 if an administrator provides the disk."""
+    volume_group: str = ""
 
     def timeout_outlasting_s(self, waits: Waits) -> int:
         """Return the timeout, raised to outlast a tolerated pause of the peer as far as DRBD allows."""
@@ -78,4 +107,6 @@ class Settings:
             secret=str(values["Secret"]),
             timeout_s=int(str(values["PeerTimeout"])),
             rate_mb=int(str(values["ResyncRateMB"])),
+            size_bytes=int(str(values.get("Size") or 0)) << 20,
+            volume_group=str(values.get("VolumeGroup") or ""),
         )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -17,6 +18,14 @@ DISK_TYPES: Final = (PHYSICAL_DISK, MIRRORED_DISK)
 FIRST_PORT: Final = 7788
 DISK_BYTES_MIN: Final = 32 << 20
 
+VOLUME_LEVEL: Final = 5
+"""From this level on, the cluster can create the storage of a mirror. Such a mirror is called a volume."""
+VOLUME_MB_MIN: Final = 64
+VOLUME_MB_MAX: Final = (16 << 20) - 1
+"""A file on ext4 ends below 16 TiB."""
+VOLUME_GROUP: Final = re.compile(r"[\w+][\w+.-]{0,99}", re.ASCII)
+VOLUME_DEVICE_PREFIX: Final = "/dev/clussvc-volume-"
+
 _BITMAP_BLOCK_COVERS_BYTES: Final = 128 << 20
 _FIXED_METADATA_BYTES: Final = 36 << 10
 
@@ -25,6 +34,11 @@ def usable_bytes(disk_bytes: int) -> int:
     """Return how much of a disk is left for data. DRBD keeps its metadata at the end."""
     bitmap_bytes = -(-disk_bytes // _BITMAP_BLOCK_COVERS_BYTES) * 4096
     return max(disk_bytes // 4096 * 4096 - bitmap_bytes - _FIXED_METADATA_BYTES, 0)
+
+
+def volume_device(mirror_id: str) -> str:
+    """Return the link that leads to the storage of a volume while its replica runs."""
+    return f"{VOLUME_DEVICE_PREFIX}{mirror_id.lower()}"
 
 
 def by_node(entries: PropertyValue | None) -> dict[str, str]:

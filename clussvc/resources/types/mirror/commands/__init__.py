@@ -26,6 +26,7 @@ from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
+from clussvc.resources.types.mirror.values import volume_device
 
 Mirror = Mapping[str, Any]
 STATUS_DATA_ERROR: Final = 23
@@ -178,6 +179,10 @@ def replace_disk(session: Session, group: str, node: str, disk: str, network: st
     A node that is not part of the mirror takes the place of the one that is out of sync.
     """
     mirror, node = _one(session, group), outcomes.single(session.call(api.node.status(node)))["name"]
+    if mirror["nodes"][0]["disk"] == volume_device(mirror["mirror_id"]):
+        rebuild = shlex.join(["cluster", "volume", "rebuild", mirror["group"], "--to", node])
+        message = f"{mirror['name']!r} is a volume, whose storage the cluster creates. Use: {rebuild}"
+        raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
     old = _end_to_replace(mirror, node)
     (kept,) = (each for each in mirror["nodes"] if each is not old)
     is_same_node = old["node"] == node
@@ -199,10 +204,7 @@ def replace_disk(session: Session, group: str, node: str, disk: str, network: st
         assigned("Addresses", [f"{kept['node']}={kept['address']}", f"{node}={address}"]),
     ]
     changes: list[Change] = [api.resource.set_private(mirror["replica"], values, [])]
-    for resource in (mirror["replica"], mirror["name"]):
-        owners = session.call(api.resource.owners(resource))
-        changes += [api.resource.add_owner(resource, node)] if node not in owners else []
-        changes += [api.resource.remove_owner(resource, each) for each in owners if each not in (node, kept["node"])]
+    changes += creation.owner_changes(session.cluster, (mirror["replica"], mirror["name"]), (node, kept["node"]))
     changes += [api.group.online(old["instance"], None)] if is_same_node and old["instance"] else []
     session.change_many(changes)
     if old["in_sync"] and session.waits and not session.whatif:

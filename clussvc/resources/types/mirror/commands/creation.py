@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from clussvc import api
 from clussvc.api.requests import Change
@@ -48,23 +48,32 @@ def _disks_by_node(text: str, nodes: Sequence[str]) -> dict[str, str]:
 
 def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mapping[str, str]) -> list[Change]:
     """Replace the Physical Disk among a template's changes with the disks in the value ``mirror``."""
-    result: list[Change] = []
-    for change in changes:
-        given = change.argument("private") if change.is_a(api.resource.create) else []
-        private = {each.name: each.text for each in given}
-        if not private or change.argument("type") != PHYSICAL_DISK or private.get("Disk") != values["mirror"]:
-            result.append(change)
-            continue
+
+    def mirror(group: str, name: str, private: Mapping[str, str]) -> list[Change]:
         request = request_of(
             session,
             values["mirror"],
             network=values.get("mirror_network", ""),
             file_system=private.get("FileSystem") or "ext4",
         )
+        return changes_for(session.cluster, request, group=group, name=name, mount=private.get("MountPoint", ""))
+
+    return with_disk_replaced(changes, values["mirror"], mirror)
+
+
+def with_disk_replaced(
+    changes: Sequence[Change], disk: str, replacement: Callable[[str, str, Mapping[str, str]], list[Change]]
+) -> list[Change]:
+    """Replace the creation of the Physical Disk on ``disk``. The function gets its group, name and properties."""
+    result: list[Change] = []
+    for change in changes:
+        given = change.argument("private") if change.is_a(api.resource.create) else []
+        private = {each.name: each.text for each in given}
+        if not private or change.argument("type") != PHYSICAL_DISK or private.get("Disk") != disk:
+            result.append(change)
+            continue
         name, common = change.argument("name"), change.argument("common")
-        result += changes_for(
-            session.cluster, request, group=change.argument("group"), name=name, mount=private.get("MountPoint", "")
-        )
+        result += replacement(change.argument("group"), name, private)
         rest = [each for each in given if each.name not in ("Disk", "MountPoint", "FileSystem")]
         result += [api.resource.set_private(name, rest, [])] if rest else []
         result += [api.resource.set_properties(name, common, [])] if common else []

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.requests import Change
-from clussvc.api.support.arguments import assigned
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.facts.replicas.mirrors import format_size
 from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror import requests
@@ -40,6 +40,16 @@ class MirrorRequest:
     note: Callable[[str], None]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MirrorNames:
+    """The names of the groups and resources of a mirror."""
+
+    group: str
+    disk: str
+    replica: str
+    replica_group: str
+
+
 def _bad(message: str) -> Failed:
     return Failed(Win32.INVALID_PARAMETER, message, "bad-argument")
 
@@ -60,8 +70,9 @@ def check_disks(cluster: Cluster, disks: Mapping[str, str], **question: Any) -> 
     return found
 
 
-def _unused(name: str, taken: Sequence[Mapping[str, Any]]) -> str:
-    names = {each["name"].casefold() for each in taken}
+def unused_name(name: str, taken: Iterable[str]) -> str:
+    """Return the name, with a number if it is taken."""
+    names = set(map(str.casefold, taken))
     candidates = itertools.chain([name], (f"{name} {number}" for number in itertools.count(2)))
     return next(each for each in candidates if each.casefold() not in names)
 
@@ -69,7 +80,7 @@ def _unused(name: str, taken: Sequence[Mapping[str, Any]]) -> str:
 def add_to_group(cluster: Cluster, request: MirrorRequest, group: str, mount: str) -> tuple[str, list[Change]]:
     """Return the name of a group's new disk, and the changes that create it, and the group if that is missing."""
     exists = any(row["name"].casefold() == group.casefold() for row in cluster.call(api.group.status()))
-    name = _unused(f"{group} Disk", cluster.call(api.resource.status()))
+    name = unused_name(f"{group} Disk", (row["name"] for row in cluster.call(api.resource.status())))
     changes = changes_for(cluster, request, group=group, name=name, mount=mount or f"/srv/{group}")
     return name, changes if exists else [api.group.create(group, None), *changes]
 
@@ -80,12 +91,10 @@ def changes_for(cluster: Cluster, request: MirrorRequest, *, group: str, name: s
         raise _bad(f"A mirror cannot have the file system {request.file_system!r}. Choose ext4 or xfs.")
     if not re.fullmatch(r"([0-9a-fA-F]{8})?", request.mirror_id):
         raise _bad(f"{request.mirror_id!r} is not the id of a mirror, which has 8 hexadecimal digits.")
-    nodes = [each["name"] for each in cluster.call(api.node.status())]
     disks = {cluster.call(api.node.status(node))[0]["name"]: disk for node, disk in request.disks.items()}
     if len(disks) != 2 or len(request.disks) != 2 or not all(disk.startswith("/") for disk in disks.values()):
         raise _bad("A mirror needs one device, such as /dev/sdb, on each of two nodes.")
-    resources = cluster.call(api.resource.status())
-    used = {each["port"] for each in cluster.call(requests.status())}
+    used = used_ports(cluster)
     port = next(each for each in itertools.count(FIRST_PORT) if each not in used)
     question = {"mirror_id": request.mirror_id, "network": request.network, "file_system": request.file_system}
     found = check_disks(cluster, disks, port=port, **question)
@@ -99,10 +108,6 @@ def changes_for(cluster: Cluster, request: MirrorRequest, *, group: str, name: s
         raise _bad(f"A disk of {format_size(sizes[0])} is too small for XFS, which needs {format_size(XFS_BYTES_MIN)}.")
     if sizes[0] < sizes[1] * SIZE_TOLERANCE:
         request.note(f"The disks differ in size, so only {format_size(sizes[0])} of {format_size(sizes[1])} are used.")
-    replicas, replica = (
-        _unused(f"{group} Mirror", cluster.call(api.group.status())),
-        _unused(f"{name} Replica", resources),
-    )
     of_replica = [
         assigned("Disks", [f"{node}={disk}" for node, disk in disks.items()]),
         assigned("Addresses", [f"{each['node']}={each['address']}" for each in found]),
@@ -110,15 +115,50 @@ def changes_for(cluster: Cluster, request: MirrorRequest, *, group: str, name: s
         assigned("MirrorId", request.mirror_id.lower() or request.random_hex(4)),
         assigned("Secret", request.random_hex(24)),
     ]
-    of_disk = [assigned("Of", replica), assigned("MountPoint", mount), assigned("FileSystem", request.file_system)]
+    names = MirrorNames(
+        group=group,
+        disk=name,
+        replica=unused_name(f"{name} Replica", (row["name"] for row in cluster.call(api.resource.status()))),
+        replica_group=unused_name(f"{group} Mirror", (row["name"] for row in cluster.call(api.group.status()))),
+    )
+    of_disk = [assigned("MountPoint", mount), assigned("FileSystem", request.file_system)]
+    return creating_changes(cluster, names, [*disks], of_disk, of_replica)
+
+
+def used_ports(cluster: Cluster) -> set[int]:
+    """Return the ports of all replicas, including those whose Mirrored Disk has been deleted."""
+    ports = set()
+    for resource in cluster.call(api.resource.status()):
+        if resource["type"] == MIRROR_REPLICA and not resource["instance_of"]:
+            values = {row["name"]: row["value"] for row in cluster.call(api.resource.private(resource["name"]))}
+            ports.add(int(str(values.get("Port", FIRST_PORT))))
+    return ports
+
+
+def creating_changes(
+    cluster: Cluster, names: MirrorNames, nodes: Sequence[str], of_disk: Sequence[Assigned], of_replica: list[Assigned]
+) -> list[Change]:
+    """Return the changes that create both resources with these properties on two nodes, and start the replicas."""
+    others = [row["name"] for row in cluster.call(api.node.status()) if row["name"] not in nodes]
+    private = [assigned("Of", names.replica), *of_disk]
     changes: list[Change] = [
-        api.group.create(replicas, None),
-        api.group.set_properties(replicas, [assigned("GroupType", "parallel")], []),
-        api.resource.create(replica, MIRROR_REPLICA, replicas, False, [], of_replica),
+        api.group.create(names.replica_group, None),
+        api.group.set_properties(names.replica_group, [assigned("GroupType", "parallel")], []),
+        api.resource.create(names.replica, MIRROR_REPLICA, names.replica_group, False, [], of_replica),
         # After a failure of the local disk, a restart on the same node would only delay the failover.
-        api.resource.create(name, MIRRORED_DISK, group, False, [assigned("RestartThreshold", 0)], of_disk),
+        api.resource.create(names.disk, MIRRORED_DISK, names.group, False, [assigned("RestartThreshold", 0)], private),
     ]
-    for resource in (replica, name):
+    for resource in (names.replica, names.disk):
         changes.append(api.resource.set_all_owners(resource, True))
-        changes += [api.resource.remove_owner(resource, each) for each in nodes if each not in disks]
-    return [*changes, api.group.online(replicas, None)]
+        changes += [api.resource.remove_owner(resource, node) for node in others]
+    return [*changes, api.group.online(names.replica_group, None)]
+
+
+def owner_changes(cluster: Cluster, resources: Sequence[str], nodes: Sequence[str]) -> list[Change]:
+    """Return the changes that make exactly these nodes the possible owners."""
+    changes: list[Change] = []
+    for resource in resources:
+        owners = cluster.call(api.resource.owners(resource))
+        changes += [api.resource.add_owner(resource, node) for node in nodes if node not in owners]
+        changes += [api.resource.remove_owner(resource, node) for node in owners if node not in nodes]
+    return changes

@@ -1,0 +1,1 @@
+"""The commands and requests of volumes: mirrored disks on storage that the cluster creates."""
