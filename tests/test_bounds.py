@@ -140,6 +140,7 @@ PATHS = (
     ("postgresql-*.figures", "one for each port", "it is overwritten"),
     ("preparations", "RELEASES_KEPT for each resource", "the oldest goes; the sweeper"),
     ("config-files", "one for each name of a resource; DELETED_KEPT of deleted ones", "the sweeper"),
+    ("config-paths", "one for each configuration file", "the sweeper"),
     ("released-disks", "one for each former quorum disk", "it is erased, or after ATTEMPTS_MAX"),
     ("secret-files", "one for each secret file of a resource", "the sweeper"),
     ("commands", "RECORDS_KEPT, and those younger than OUTPUT_KEPT_S", "the next command drops the oldest"),

@@ -27,7 +27,7 @@ KINDS = {
     "security/risks.py:risks_report": "error",
     **dict.fromkeys(("security/risks.py", "hooks/results.py:risk", "groups/impact/", "groups/patching/"), "risk"),
     **dict.fromkeys(("hooks/results.py:warning", "hooks/results.py:ResourceProblem", "model/problems.py"), "problem"),
-    **dict.fromkeys(("diagnostics/", "farm_state.py", "model/outages/"), "problem"),
+    **dict.fromkeys(("diagnostics/", "farm_state.py", "model/outages/", "sharing/conflicts.py"), "problem"),
 }
 """The kind of the codes that the functions and classes of a path take. The others take error codes."""
 SINKS = {

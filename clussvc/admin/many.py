@@ -16,6 +16,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.paths.lost_disks import lost_disk_refusal
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
+from clussvc.admin.checks.rights.sharing import sharing_refusal
 from clussvc.admin.checks.rights.violations import violation_refusal
 from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refusal
 from clussvc.admin.checks.storage.unprotected_disks import consent_refusal
@@ -88,6 +89,8 @@ class DryRun:
         """True if the changes restore an earlier configuration. Validation errors in their values then become notes."""
         self.keeps_users = True
         """Whether a change that takes a program's user away is refused."""
+        self.is_outcome = True
+        """False for a phase of a deployment, in which a replaced resource still exists beside its successor."""
         self.rolling_back = False
         """True if the changes return to a revision. The cluster has accepted its values, so they are not new input."""
         self.updates: list[Update] = []
@@ -198,7 +201,7 @@ def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]
     refusal = refusal or violation_refusal(access, before, after)
     if refusal or not any(isinstance(part, _MAY_CLAIM) for part in parts):
         return refusal
-    refusal = claim_refusal(access, before, after, notes, complete=False)
+    refusal = claim_refusal(access, before, after, notes, complete=False) or sharing_refusal(before, after, notes)
     refusal = refusal or second_user_refusal(access, before, after, restoring=False)
     return refusal or consent_refusal(access, before, after)
 
@@ -254,6 +257,8 @@ def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry
     if dry_run.keeps_users and (lost_user := lost_user_refusal(before, after)):
         return lost_user
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
+    if dry_run.is_outcome:
+        conflict = conflict or sharing_refusal(before, after, dry_run.notes, restoring=dry_run.restoring)
     violation = lost_disk_refusal(before, after) or violation_refusal(access, before, after)
     if not dry_run.restoring:
         refusal = conflict or violation or second_user_refusal(access, before, after, restoring=False)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
 
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
 from clussvc.model.monitor_messages import PropertyValue
@@ -80,9 +79,9 @@ def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -
         items[key] = f"{key}={given.text}"
     else:
         file = parse_item(given.parts[0]) if given.format == DOCUMENT_LIST else file_of(key, given.text)
-        # New content keeps the owner and the mode.
+        # New content keeps the options.
         options = {**(parse_item(items[key]).options if key in items else {}), **file.options}
-        items[key] = replace(file, **options).item
+        items[key] = file_of(file.path, {**options, "content": file.content}).item
     return tuple(items.values()) or None
 
 

@@ -146,6 +146,9 @@ VALIDATION: Final = {
     "claim-conflict claim-invalid": (
         "Two resources use the same unit, directory, port or address, or a claim is malformed."
     ),
+    "port-conflict": "Two groups use the same local port, so they never start on the same node.",
+    "file-conflict": "Two resources that can run on one node declare the same configuration file differently.",
+    "user-conflict": "A user that the cluster is to create has an unusable name, or the ids of another one.",
     "type-warning": "A warning of a resource type that has no code of its own.",
     "host-requirement": "A node lacks a program or a kernel setting that a resource type needs.",
     "address-outside-networks": "An address is in no subnet of the cluster.",

@@ -11,7 +11,7 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.config_check import ABSENT_PATHS
+from clussvc.model.resources.config_check import ABSENT_PATHS, SYSTEM_USERS
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import without_content
@@ -26,6 +26,7 @@ from clussvc.state.paths.implied import (
 from clussvc.state.paths.server_state import STATE_FOLDER
 from clussvc.state.resources.dependency import graph_of, is_optional, providers_closure
 from clussvc.state.resources.known_types import find_type, has_capability, is_disk, type_of
+from clussvc.state.sharing.users import users_needed_by
 
 PROVIDERS_MAX: Final = 64
 """Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""
@@ -41,10 +42,13 @@ IsOnline = Callable[[ResourceId], bool]
 def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
     """Return the properties for the entry point ``ready``, which is not given the providers.
 
-    Paths are resolved against the disk, since AppArmor may refuse one. The key ABSENT_PATHS is for the inspector.
+    Paths are resolved against the disk, since AppArmor may refuse one. The inspector takes the keys
+    ABSENT_PATHS and SYSTEM_USERS out.
     """
     values = without_content(properties_on_node(config, resource, node))
     values[ABSENT_PATHS] = absent_paths(config, resource, node)
+    if users := users_needed_by(config, resource):
+        values[SYSTEM_USERS] = tuple(user.text for user in users)
     info = type_of(config, resource)
     paths = [known for known in info.private if known.syntax == "path" and known.kind == "S"]
     point = mount_point_of(config, resource, node).rstrip("/") if paths else ""

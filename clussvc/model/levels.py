@@ -30,6 +30,8 @@ REFERENCES_LEVEL: Final = 5
 """From this level on, declarations have ``refers_to``, and all private properties with it follow a rename."""
 INDIRECT_PROVIDERS_LEVEL: Final = 5
 """From this level on, an indirect provider satisfies a dependency that a type requires."""
+LOCAL_PORTS_LEVEL: Final = 5
+"""From this level on, groups with the same local port are kept apart, and checks fail if another group answers."""
 LEVEL_MIN: Final = 4
 """The oldest level at which this release runs: that of the previous release."""
 LEVEL_MAX: Final = 5

@@ -19,6 +19,7 @@ from enum import Enum, unique
 from clussvc.model.facts.fact import Text
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.programs.system_users import SystemUser
 from clussvc.model.resources.replicas import MirrorView, Primary, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX
@@ -172,6 +173,8 @@ class ResourceSpec:
     """For a file server or a share: the directories that may have the server's state."""
     reference_ids: Mapping[str, PropertyValue] = field(default_factory=dict)
     """The private properties that name other objects, with the ids of those in place of their names."""
+    system_users: tuple[SystemUser, ...] = ()
+    """The users that it names and that the cluster creates. A start creates those that are missing."""
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

@@ -56,6 +56,7 @@ from clussvc.plugin.types.base import (
 from clussvc.resources.catalogue import is_built_in_name
 from clussvc.system import cancellation
 from clussvc.system.cancellation import CallAborted
+from clussvc.system.host.accounts import provide_users
 from clussvc.system.syscalls import monotonic_ms
 
 TERMINATE_TIMEOUT_MS: Final = 5_000
@@ -157,6 +158,7 @@ class EntryPoints:
         slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
         slot.query_lock, slot.is_reporting = threading.Lock(), False
         slot.handle.wait_for_exits()
+        provide_users(slot.spec.system_users)
         await_required_mounts(slot)
         self._checkpoints.restore(slot)
         instance = self.open(slot) if instance is None else instance
@@ -270,6 +272,7 @@ class EntryPoints:
         before, done = handle.properties, False
         try:
             if instance is not None and _may_reload(spec, instance, changed):
+                provide_users(spec.system_users)
                 handle.apply_properties(spec, changed)
                 with slot.entry_lock:
                     done = instance.reload(changed) is not False

@@ -97,6 +97,7 @@ from clussvc.monitor.main_loop import MainLoop
 from clussvc.monitor.poll_schedule import PollSchedule
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.outputs import Outputs
+from clussvc.monitor.process.owning_groups import other_group_of
 from clussvc.monitor.process.reaper import OrphanReaper
 from clussvc.monitor.process.spawner import Spawner
 from clussvc.monitor.process.tags import ProcessTags
@@ -495,6 +496,13 @@ class ResourceMonitor(HandleSink):
 
     def noticed(self, notice: ResourceNotice | ServingChanged) -> None:
         self._loop.post(lambda: self._link.report(notice))
+
+    def other_group_of(self, resource: ResourceId, pid: int) -> str:
+        def spec_of(key: ResourceId) -> ResourceSpec | None:
+            slot = self._states.slots.get(key)
+            return None if slot is None else slot.spec
+
+        return other_group_of(resource, pid, spec_of=spec_of, cgroups=self._cgroups, run_dir=self._run_dir)
 
     def release_budget_ms(self) -> int:
         return (self._shared_lease.budget_ms if self._shared_lease is not None else 0) or BUDGET_MS_DEFAULT

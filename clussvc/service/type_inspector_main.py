@@ -22,7 +22,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.facts.texts import facts_of
 from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.config_check import ABSENT_PATHS
+from clussvc.model.programs.system_users import SystemUser, parse_user
+from clussvc.model.resources.config_check import ABSENT_PATHS, SYSTEM_USERS
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.plugin.sdk.catalogue import (
@@ -44,7 +45,7 @@ from clussvc.plugin.sdk.validation import (
 )
 from clussvc.plugin.types.base import is_built_in
 from clussvc.plugin.types.config_check import ConfigCheck, has_checker, run_check
-from clussvc.plugin.types.needs import examining
+from clussvc.plugin.types.needs import account_problems, examining
 from clussvc.resources.catalogue import installed_types
 from clussvc.service.resource_types.probing import run_probes
 from clussvc.system import masking
@@ -155,11 +156,16 @@ def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str
     found = []
     for name, plain in resources:
         code = code_of(name, plain)
-        with examining(plain.pop(ABSENT_PATHS, None)):
+        users = _pop_users(plain)
+        with examining(plain.pop(ABSENT_PATHS, None), users):
             problems = hung.get(code) or _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
         hung[code] = timeouts_among(problems, round(limit_s * 1000))
-        found.append(problems)
+        found.append((*account_problems(users), *problems))
     return found
+
+
+def _pop_users(plain: dict[str, Any]) -> list[SystemUser]:
+    return [parse_user(text) for text in plain.pop(SYSTEM_USERS, ())]
 
 
 def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyValue], limit_s: float) -> tuple[str, ...]:
@@ -194,8 +200,10 @@ def _drill(resources: list[tuple[str, Any, bool]], *, all_paths: bool) -> dict[s
     found, skipped = [], []
     for name, plain, runs in resources:
         absent = plain.pop(ABSENT_PATHS, None)
-        with examining(() if all_paths else absent) as unexamined:
-            found.append(_validate(known.setdefault(repr(absent), {}), name, plain, runs))
+        users = _pop_users(plain)
+        with examining(() if all_paths else absent, users) as unexamined:
+            problems, fingerprint = _validate(known.setdefault(repr((absent, users)), {}), name, plain, runs)
+        found.append(((*account_problems(users), *problems), fingerprint))
         skipped.append(sorted(set(unexamined)))
     return {"found": found, "unexamined": skipped}
 

@@ -144,7 +144,7 @@ def _private(info: TypeDeclaration, known: PropertyInfo) -> Plain:
         named = _mapping({}, others={"anyOf": [_TEXT, source]})
         value = {"anyOf": [_LIST, named, {"type": "array", "items": {"anyOf": [_TEXT, named]}}]}
     if known.name.casefold() in FILE_LISTS:
-        keys = dict.fromkeys(("content", "source", "owner", "group", "mode"), _TEXT)
+        keys = dict.fromkeys(("content", "source", "owner", "group", "mode"), _TEXT) | {"create-only": _flag()}
         listed = {"type": "array", "items": {"anyOf": [_TEXT, _mapping({"path": _TEXT, **keys})]}}
         value = {"anyOf": [listed, _mapping({}, others={"anyOf": [_TEXT, _mapping(keys)]})]}
     if known.kind == "D":

@@ -175,6 +175,7 @@ CONFIGURATION: Final = {
     "unit-in-use": "Another resource already manages the systemd unit, possibly under an alias.",
     "unknown-profile": "There is no such timing profile. The message lists the profiles.",
     "unknown-property": "The object has no such common property. A private property needs --private.",
+    "sharing-conflict": "Resources would declare one file or created user differently, or name an unusable user.",
     "user-removed": "The change would remove the property User, so the program would run as root. Set User explicitly.",
 }
 """The cluster refuses a change of its configuration."""
@@ -547,6 +548,7 @@ RESOURCES: Final = {
         "Another user could replace the path, so root does not use it. Correct the owners and permissions of its"
         " directories."
     ),
+    "user-not-created": "The node cannot create the user of CreateUser, or has that name or those ids already.",
     "user-not-found": "The user, group or domain account does not exist on the node.",
     "worker-ended": "The process that runs the resource's script or plug-in has ended. See the resource's log.",
     "wrong-key": "The checkpoint was encrypted with a key that this cluster does not have.",

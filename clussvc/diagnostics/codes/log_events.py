@@ -107,6 +107,7 @@ ALL: Final = {
     "service.started service.stopped": "The cluster service has started or stopped.",
     "service.switch": "A start option has no effect.",
     "service.waits": "The service cannot start yet. The line says what it waits for.",
+    "user.not-created": "The node cannot create a user of CreateUser, or has that name or those ids already.",
     "sweep.failed": "Files of a deleted resource or of a finished job could not be removed.",
     "trace.*": "A debug line of a component that is being traced.",
     "type.broken type.differs": "A resource type cannot be loaded on the node, or differs from the registered one.",

@@ -11,6 +11,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.properties.constants import DEFAULT_PRIORITY
 from clussvc.state.constraints.capacity import CLASS_PREFIX, demand
 from clussvc.state.constraints.dependencies import dependents, providers
+from clussvc.state.sharing.ports import contested_ports, groups_with_port
 
 
 def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterator[str]:
@@ -39,3 +40,7 @@ def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterato
     others = (each for each in config.groups.values() if classes and each.id not in (group.id, group.instance_of))
     if apart := [each.name for each in others if not each.instance_of and classes & demand(config, each).keys()]:
         yield f"Strict anti-affinity: never starts on the same node as {', '.join(apart)}."
+    for port in contested_ports(config, group):
+        rivals = groups_with_port(config, port) - {group.instance_of or group.id}
+        names = ", ".join(sorted(config.groups[rival].name for rival in rivals))
+        yield f"Local port {port}: never starts on the same node as {names}."

@@ -30,6 +30,7 @@ from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config
 from clussvc.model.facts.groups.candidates import (
     CandidateHasInstance,
+    CandidateHasPort,
     CandidateHasRival,
     CandidateIsDown,
     CandidateIsJoining,
@@ -63,6 +64,7 @@ _ABOUT_THE_NODE = (
     NotPossibleOwner,
     CandidateLacksCopy,
     CandidateHasInstance,
+    CandidateHasPort,
     CandidateHasRival,
     ConditionUnmet,
     NoRoom,

@@ -9,7 +9,7 @@ from clussvc.groups.reporting.status import group_summary
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
-from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage, amounts
+from clussvc.state.constraints.capacity import Usage, amounts, is_exclusive
 from clussvc.state.constraints.dependencies import Kind, Precedence, closure, dependents, providers
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def capacity_rows(usage: Usage, node: NodeId) -> list[CapacityRow]:
     """Describe each name that the node limits or its groups use. Without a limit, ``limit`` and ``free`` are None."""
     limits, totals = usage.limits[node], usage.totals[node]
     rows: list[CapacityRow] = []
-    for name in sorted(each for each in {*limits, *totals} if not each.startswith(CLASS_PREFIX)):
+    for name in sorted(each for each in {*limits, *totals} if not is_exclusive(each)):
         limit, used = limits.get(name), totals.get(name, 0)
         free = None if limit is None else max(0, limit - used)
         rows.append({"name": name, "limit": limit, "used": used, "free": free})

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from clussvc.diagnostics.snapshot import Probes, about_resource
 from clussvc.model.config import Config
+from clussvc.model.ids import GroupId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.problems import Problem, Subject
+from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.resources.claims import ClaimKind, Conflict, Declared, find_conflicts, parse_claim
 from clussvc.state.resources.known_types import find_type
+from clussvc.state.sharing.conflicts import find_conflicts as sharing_conflicts
 
 
 def claim_findings(config: Config, probes: Probes) -> Iterator[Problem]:
@@ -30,6 +32,15 @@ def claim_findings(config: Config, probes: Probes) -> Iterator[Problem]:
                 subject = about_resource(config, resource, "configuration")
                 remedy = f"Declare each claim as KIND:VALUE, with one of these kinds: {', '.join(ClaimKind)}."
                 yield subject.warning("claim-invalid", f"{resource.name} has an unusable claim", remedy, cause=text)
+
+
+def sharing_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:
+    """Yield the conflicts over local ports, configuration files and created users, of these groups or of all."""
+    declared = (group.id for group in config.groups.values() if group.instance_of is None)
+    for conflict in sharing_conflicts(config, [group for group in declared if not groups or group in groups]):
+        subject = Subject("configuration", "group", config.groups[conflict.group].name)
+        level = Level.WARNING if conflict.is_tolerated else Level.FAIL
+        yield subject.result(level, conflict.code, conflict.summary, conflict.remedy)
 
 
 def claim_conflicts(config: Config, declared: Declared, resources: Iterable[Resource]) -> Iterator[Conflict]:

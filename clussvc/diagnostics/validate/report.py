@@ -10,7 +10,7 @@ from clussvc.diagnostics.rules.databases.restore_tests import untested_backups
 from clussvc.diagnostics.rules.recovery_problems import wait_findings
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
 from clussvc.diagnostics.validate import groups, machines, nlb_findings, redundancy
-from clussvc.diagnostics.validate.claims import claim_findings
+from clussvc.diagnostics.validate.claims import claim_findings, sharing_findings
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.diagnostics.validate.host.report import host_findings
 from clussvc.diagnostics.validate.mount_points import mount_findings
@@ -60,6 +60,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from switchover_findings(config, probes.groups)
     yield from mount_findings(config, probes.groups)
     yield from claim_findings(config, probes)
+    yield from sharing_findings(config, probes.groups)
     yield from verdict_findings(config, probes.verdicts)
     yield from verdict_findings(config, probes.violations)
     yield from suspension_findings(config, probes.groups, probes.suspension)

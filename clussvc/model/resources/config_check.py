@@ -11,6 +11,8 @@ from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 
 ABSENT_PATHS: Final = "(absent paths)"
 """Among the values for a readiness check: the paths that come with the group. Types never see this key."""
+SYSTEM_USERS: Final = "(system users)"
+"""Likewise: the users that the resource names and that the cluster creates, each as ``SystemUser.text``."""
 CANNOT_CHECK: Final = "cannot-check"
 """The error code of a checker that could not judge the values. They are accepted with a note, unless the error is
 ``retryable``, as after a timeout.

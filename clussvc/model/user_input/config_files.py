@@ -18,12 +18,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from clussvc.model.user_input.units import FLAGS
+
 FILES: Final = "ConfigFiles"
 SECRET_FILES: Final = "SecretConfigFiles"  # noqa: S105
 SOURCE: Final = "source"
 """The key that names a local file. The client replaces it with the content."""
 
-_OPTIONS: Final = ("owner", "group", "mode")
+CREATE_ONLY: Final = "create-only"
+CREATE_ONLY_LEVEL: Final = 5
+
+_OPTIONS: Final = ("owner", "group", "mode", CREATE_ONLY)
 _EXAMPLE: Final = "as in '/etc/app.conf: {content: TEXT, mode: \"0640\"}'"
 
 
@@ -37,11 +42,14 @@ class ConfigFile:
     group: str = ""
     mode: str = ""
     """Four octal digits."""
+    create_only: bool = False
+    """The file is written only if it is missing."""
 
     @property
     def options(self) -> dict[str, str]:
         """The options that are set."""
-        return {name: getattr(self, name) for name in _OPTIONS if getattr(self, name)}
+        values = (self.owner, self.group, self.mode, "yes" if self.create_only else "")
+        return {name: value for name, value in zip(_OPTIONS, values, strict=True) if value}
 
     @property
     def item(self) -> str:
@@ -74,7 +82,8 @@ def file_of(path: str, entry: object) -> ConfigFile:
     if "secret" in given:
         raise ValueError(f"{path} has the key 'secret'; list a secret file under {SECRET_FILES} instead")
     if unknown := given.keys() - {"content", *_OPTIONS}:
-        raise ValueError(f"{path} has the unknown key {min(unknown)[:40]!r}; use content, source, owner, group or mode")
+        known = f"content, source, owner, group, mode or {CREATE_ONLY}"
+        raise ValueError(f"{path} has the unknown key {min(unknown)[:40]!r}; use {known}")
     content = given.get("content")
     if not isinstance(content, str | int):
         raise ValueError(f"{path} needs a text as its content, or a local file as its {SOURCE}")
@@ -85,7 +94,16 @@ def file_of(path: str, entry: object) -> ConfigFile:
         owner, _, group = owner.partition(":")
     if not all(re.fullmatch(r"[^\s:]*", name) and name.isprintable() for name in (owner, group)):
         raise ValueError(f"the owner and the group of {path} must each be one name or number")
-    return ConfigFile(path=path, content=str(content), owner=owner, group=group, mode=_mode(path, given.get("mode")))
+    mode = _mode(path, given.get("mode"))
+    create_only = _is_create_only(path, given.get(CREATE_ONLY))
+    return ConfigFile(path=path, content=str(content), owner=owner, group=group, mode=mode, create_only=create_only)
+
+
+def _is_create_only(path: str, value: object) -> bool:
+    flag = {**FLAGS, "1": 1, "0": 0, "": 0}.get("" if value is None else str(value).casefold())
+    if flag is None:
+        raise ValueError(f"{CREATE_ONLY} of {path} is {str(value)[:20]!r}; give yes or no")
+    return bool(flag)
 
 
 def _mode(path: str, value: object) -> str:

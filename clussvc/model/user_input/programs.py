@@ -13,6 +13,8 @@ RELOADED_ON_REQUEST: Final = (RELOAD_SIGNAL, "ConfigFiles", "SecretConfigFiles")
 READINESS_CHECK: Final = "ReadinessCheck"
 LIVENESS_CHECK: Final = "LivenessCheck"
 """A type that declares this property runs a program which a restart may cure of a hang."""
+SHARED_PORT: Final = "SharedPort"
+"""The port of the checks is not the group's own."""
 
 VARIABLE_LISTS: Final = ("environment", "secretenvironment")
 FILE_LISTS: Final = ("configfiles", "secretconfigfiles")

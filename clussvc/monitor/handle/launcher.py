@@ -21,6 +21,7 @@ from clussvc.plugin.masking import decoded_tail
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.system.process.run_as import RunAs
 from clussvc.system.process.tree import (
+    GROUP_MARKER,
     RESOURCE_MARKER,
     RUN_MARKER,
 )
@@ -116,6 +117,7 @@ class Launcher:
         environment = {**run_as.environment(), **arguments.environment(more or {})}
         environment[RESOURCE_MARKER] = spec.resource
         environment[RUN_MARKER] = str(self._run_dir)
+        environment[GROUP_MARKER] = f"{spec.group} {spec.group_name}"
         environment["CLUSSVC_NODE"] = spec.node_name
         environment["CLUSSVC_INSTANCE"] = str(spec.instance or "")
         if name := run_as.host_name or spec.network_name:

@@ -520,6 +520,11 @@ class ResourceHandle:
         self._processes.has_spawned = True  # The termination then removes the cgroups.
         limits.apply(memory_bytes, cpu_percent)
 
+    def other_group_of(self, pid: int) -> str:
+        if not isinstance(pid, int) or not 0 < pid < 2**31:
+            raise arguments.wrong("pid", pid, "a process id")
+        return self._sink.other_group_of(self.id, pid)
+
     def report_memory_kills(self) -> None:
         if not self._limits.are_set or self.describe_exit():
             return

@@ -28,6 +28,9 @@ class HandleSink(Protocol):
     def noticed(self, notice: ResourceNotice | ServingChanged) -> None:
         """Report a warning, an event, a failed reload, or whether the resource serves."""
 
+    def other_group_of(self, resource: ResourceId, pid: int) -> str:
+        """See ``Resource.other_group_of``."""
+
     def lease_runs(self) -> bool:
         """Return whether the node holds its lease."""
 

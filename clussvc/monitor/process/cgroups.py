@@ -392,6 +392,15 @@ class MonitorCgroups:
         _, here, below = cgroup_of(pid).partition(f"/{self._base.path.name}/resources/")
         return bool(here) and below.split("/")[0] != _name(resource)
 
+    def resource_of(self, pid: int) -> ResourceId | None:
+        """Return the resource of this monitor in whose cgroup a process is, or into which it will be sorted."""
+        if self._base is None:
+            return None
+        _, here, below = cgroup_of(pid).partition(f"/{self._base.path.name}/")
+        if below.startswith("resources/r-"):
+            return ResourceId(unquote(below.split("/")[1].removeprefix("r-")))
+        return self._owner(pid) if here and pid != os.getpid() else None
+
     def _sort_when_wanted(self) -> None:
         while True:
             self._wanted.wait()

@@ -349,6 +349,9 @@ class Resource(Protocol):
         Raises ClusterError(``limit-not-enforced``).
         """
 
+    def other_group_of(self, pid: int) -> str:
+        """Return the name of the group for which the cluster started a process; empty if it is this one, or unknown."""
+
     def report_memory_kills(self) -> None:
         """Add an event if the memory limit has cost processes since the last call. An essential one fails instead."""
 

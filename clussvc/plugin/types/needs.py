@@ -16,7 +16,9 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.facts.resources.readiness import InUse, Lacking
+from clussvc.model.programs.system_users import SystemUser
 from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.host import accounts
 from clussvc.system.host.distribution import package_hint
 from clussvc.system.net.freebind import bind_early
 from clussvc.system.net.listeners import describe_listener
@@ -33,6 +35,8 @@ class _Examination:
 
     absent: Sequence[str] | None = None
     unexamined: list[str] = field(default_factory=list)
+    future_users: Sequence[SystemUser] = ()
+    """The users that the node does not have yet, but creates before the start."""
 
 
 _examination = _Examination()
@@ -75,16 +79,29 @@ def may_come_with_a_disk(path: str) -> bool:
 
 
 @contextlib.contextmanager
-def examining(absent: Sequence[str] | None) -> Iterator[list[str]]:
+def examining(absent: Sequence[str] | None, users: Sequence[SystemUser] = ()) -> Iterator[list[str]]:
     """Make :func:`missing` check all absolute paths but those below ``absent``. Yields the list of those it skips.
 
-    ``/`` stands for an unknown mount point, and None for no knowledge at all.
+    ``/`` stands for an unknown mount point, and None for no knowledge at all. ``users`` count as present, with their
+    groups and home directories.
     """
     _examination.absent, _examination.unexamined = absent, []
+    _examination.future_users = [user for user in users if not accounts.exists(user)]
     try:
         yield _examination.unexamined
     finally:
         _examination.absent = None
+        _examination.future_users = ()
+
+
+def is_future_user(name: str) -> bool:
+    """Return whether the node lacks a user and its group, but creates them before the start."""
+    return any(user.name == name for user in _examination.future_users)
+
+
+def account_problems(users: Iterable[SystemUser]) -> tuple[str, ...]:
+    """Return one sentence for each user that this node neither has with its ids nor can create."""
+    return tuple(Lacking(problem=problem) for problem in map(accounts.account_problem, users) if problem)
 
 
 def is_examined(path: str) -> bool:
@@ -143,6 +160,8 @@ def _lacks_file(path: str) -> bool:
 
 
 def _lacks_directory(path: str) -> bool:
+    if any(user.home == path for user in _examination.future_users):
+        return False
     return is_examined(path) and not _has(path, GuardedPath.is_dir)
 
 
@@ -163,7 +182,8 @@ def _unknown(kind: str, names: Iterable[str], find: Callable[[str], object]) -> 
         try:
             find(name)
         except KeyError:
-            yield f"there is no {kind} {name}"
+            if not is_future_user(name):
+                yield f"there is no {kind} {name}"
 
 
 def _describe_taken(port: int, address: str) -> str:

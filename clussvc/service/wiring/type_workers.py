@@ -11,13 +11,14 @@ from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
 from clussvc.service.resource_types.registration import TypeRegistrar
+from clussvc.service.resource_types.user_creator import UserCreator
 from clussvc.service.runtime import Runtime
 from clussvc.service.workers.sweeper import Sweeper
 from clussvc.setup.node_config import NodeConfig
 
 
 class TypeWorkers:
-    """Registers types, checks readiness, prepares deployments and removes the files of deleted resources."""
+    """Registers types, checks readiness, prepares deployments, creates users and removes unused files."""
 
     def __init__(self, file: NodeConfig, runtime: Runtime) -> None:
         node = NodeId(file.node_id)
@@ -45,6 +46,7 @@ class TypeWorkers:
         )
         self._preparer = Preparer(node, file.run, runtime.config, self.readiness.check_now)
         self._sweeper = Sweeper(file.run, node, runtime.config, lambda: runtime.core_view.phase is NodePhase.MEMBER)
+        self._users = UserCreator(runtime.config, lambda: runtime.core_view.phase is NodePhase.MEMBER)
 
     def start(self) -> None:
         """Start the workers."""
@@ -52,6 +54,7 @@ class TypeWorkers:
         self.readiness.start()
         self._preparer.start()
         self._sweeper.start()
+        self._users.start()
 
     def update_config(self, config: Config) -> None:
         """Pass a new configuration to the workers."""
@@ -67,6 +70,7 @@ class TypeWorkers:
         self.readiness.stop()
         self._preparer.stop()
         self._sweeper.stop()
+        self._users.stop()
 
     def close_inspectors(self) -> None:
         """End the inspectors' processes."""

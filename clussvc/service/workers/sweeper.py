@@ -39,7 +39,7 @@ DELETED_KEPT: Final = 100
 same name takes over such a record.
 """
 _RESOURCE_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-_NAMED_BY_ID: Final = ("hook-locks/*", "*.metrics", "*.figures", "nlb-life-*", "*/own/*", "*/ocf-*")
+_NAMED_BY_ID: Final = ("hook-locks/*", "*.metrics", "*.figures", "nlb-life-*", "*/own/*", "*/ocf-*", "config-paths/*/*")
 
 log = structlog.get_logger()
 
@@ -154,6 +154,7 @@ def _unused_paths(run: Path, resources: set[str]) -> Iterator[Path]:
     digests = set(map(resource_digest, resources))
     yield from (path for path in run.glob("preparations/*/[0-9a-f]*") if path.name.partition("-")[0] not in digests)
 
+    yield from (path for path in run.glob("config-paths/*") if not any(path.glob("[!.]*")))
     yield from _oldest(path for path in run.glob("resource-logs/*") if is_deleted(path.name))
     records = {path: read_record(path) for path in run.glob("config-files/*")}
     yield from _oldest(path for path, record in records.items() if not record or is_deleted(str(record.get(""))))

@@ -1,6 +1,7 @@
 """Node capacity (utilization): the Limits of nodes, the Uses of groups, and sums of the latter.
 
-A strict anti-affinity class is treated as a limit of 1 on every node, of which each group of the class uses 1.
+A strict anti-affinity class is treated as a limit of 1 on every node, of which each group of the class uses 1. So
+is a local port that several groups use.
 """
 
 from __future__ import annotations
@@ -11,18 +12,20 @@ from functools import lru_cache
 from typing import Final
 
 from clussvc.model.config import Config
-from clussvc.model.facts.groups.candidates import CandidateHasRival
+from clussvc.model.facts.groups.candidates import CandidateHasPort, CandidateHasRival
 from clussvc.model.facts.groups.constraints import NoRoom
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import StartWait
 from clussvc.state.constraints.availability import may_be_running
+from clussvc.state.sharing.ports import contested_ports
 
 Amounts = Mapping[str, int]
 
 CLASS_PREFIX: Final = "class "
 """Marks the name of a strict anti-affinity class. The names of limits contain no space."""
+PORT_PREFIX: Final = "port:"
 _AMOUNT: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]{0,63}) *= *([0-9]{1,15})")
 
 
@@ -46,9 +49,16 @@ def amounts(texts: tuple[str, ...], classes: tuple[str, ...] = ()) -> Amounts:
 
 
 def demand(config: Config, group: Group) -> Amounts:
-    """Return what the group uses on its node, including its strict anti-affinity classes."""
+    """Return what the group uses on its node, including its strict anti-affinity classes and contested ports."""
     enforced = group.anti_affinity if config.enforced_anti_affinity else ()
-    return amounts(group.uses, group.strict_anti_affinity + enforced)
+    declared = amounts(group.uses, group.strict_anti_affinity + enforced)
+    ports = contested_ports(config, group)
+    return {**declared, **{PORT_PREFIX + port: 1 for port in ports}} if ports else declared
+
+
+def is_exclusive(name: str) -> bool:
+    """Return whether a name in a demand is a class or a port, which only one group on a node can have."""
+    return name.startswith((CLASS_PREFIX, PORT_PREFIX))
 
 
 class Usage:
@@ -106,7 +116,7 @@ class Usage:
             counted = group.id in self.users[node]
             for name, amount in demand(self._config, group).items():
                 total = sums[name] = (sums.get(name) or totals.get(name, 0)) + (0 if counted else amount)
-                limit = limits[name] if name in limits else 1 if name.startswith(CLASS_PREFIX) else total
+                limit = limits[name] if name in limits else 1 if is_exclusive(name) else total
                 if amount and total > limit:
                     found[name] = total - limit
         return found
@@ -115,8 +125,11 @@ class Usage:
         """Describe why the node has no room for the group, or return None if it has."""
         for name, excess in self.excess(node, group).items():
             where = self._config.node_name(node)
-            if name.startswith(CLASS_PREFIX):
+            if is_exclusive(name):
                 other = next(each for each in self.users_of(node, name) if each.id != group.id)
+                if name.startswith(PORT_PREFIX):
+                    port = name.removeprefix(PORT_PREFIX)
+                    return CandidateHasPort(node=where, rival=other.name, group=group.name, port=port)
                 return CandidateHasRival(node=where, rival=other.name, group=group.name, is_strict=True)
             needed, limit = demand(self._config, group)[name], self.limits[node][name]
             return NoRoom(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
-from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage, amounts, demand
+from clussvc.state.constraints.capacity import CLASS_PREFIX, PORT_PREFIX, Usage, amounts, demand
 from clussvc.state.constraints.dependencies import closure, named
 from clussvc.state.resources.alternatives import group_owners
 
@@ -27,6 +27,8 @@ def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:
         name = next(iter(empty.excess(node, *together)))
         if name.startswith(CLASS_PREFIX):
             return f"{company}the strict anti-affinity {name} keeps them apart"
+        if name.startswith(PORT_PREFIX):
+            return f"{company}they use the same local port {name.removeprefix(PORT_PREFIX)}"
         needed = sum(demand(config, each).get(name, 0) for each in together)
         shortages.append(f"{config.node_name(node)} has {name}={empty.limits[node][name]}, but {needed} is needed")
     return f"{company}no possible owner is large enough ({'; '.join(shortages)})"

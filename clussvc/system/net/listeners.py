@@ -4,14 +4,21 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
+import socket
 import struct
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.system.process.procfs import all_processes, open_files
+from clussvc.system.net.tcp_sockets import accepting_socket
+from clussvc.system.process.procfs import all_processes, entries, link_target, open_files
 
 _LISTEN: Final = "0A"
+HOLDERS_MAX: Final = 16_384
+_PIDS: Final = 1 << 22
+
+_holders: Final[dict[int, tuple[int, str]]] = {}
+"""For the inode of a listening socket, a process that has it and the path of its descriptor; (0, "") if none has."""
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
@@ -28,6 +35,39 @@ def describe_listener(port: int, address: str = "") -> str:
             if not sockets.isdisjoint(open_files(pid)):
                 return f"{Path(f'/proc/{pid}/comm').read_text(errors='replace').strip()} (pid {pid})"
     return ""
+
+
+def answering_process(connection: socket.socket) -> int:
+    """Return a process on this node that listens for this client's connection; 0 if none is known.
+
+    Processes are searched once for each listening socket, and again when the one that was found has closed it.
+    """
+    try:
+        inode = accepting_socket(connection)
+    except OSError:
+        return 0  # The server has reset the connection, or the kernel lacks sock_diag.
+    if not inode:
+        return 0
+    target = f"socket:[{inode}]"
+    holder = _holders.get(inode)
+    if holder is None or (holder[0] and link_target(holder[1]) != target):
+        if len(_holders) >= HOLDERS_MAX:
+            _holders.clear()
+        holder = _holders[inode] = _newest_holder(target)
+    return holder[0]
+
+
+def _newest_holder(target: str) -> tuple[int, str]:
+    """Search the newest processes first, since a check usually waits for a program that has just started."""
+    pids = all_processes()
+    with contextlib.suppress(OSError, ValueError):
+        last_pid = int(Path("/proc/loadavg").read_text().split()[-1])
+        pids.sort(key=lambda pid: (last_pid - pid) % _PIDS)
+    for pid in pids:
+        for descriptor in entries(f"/proc/{pid}/fd"):
+            if link_target(descriptor) == target:
+                return pid, descriptor
+    return 0, ""
 
 
 def listening_addresses(pid: int, port: int) -> set[IpAddress]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import socket
 import struct
+import sys
 from collections.abc import Collection, Iterator
 from ipaddress import IPv4Address, IPv6Address
 from pathlib import Path
@@ -20,9 +21,14 @@ _OPEN: Final = sum(1 << state for state in (1, 4, 5, 8, 9, 11))
 """ESTABLISHED, and the half-closed states FIN_WAIT1, FIN_WAIT2, CLOSE_WAIT, LAST_ACK and CLOSING."""
 _CLOSING: Final = sum(1 << state for state in (4, 5, 6, 9, 11))
 """FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK and CLOSING."""
+_SOCK_DIAG_BY_FAMILY: Final = 20
 _SOCK_DESTROY: Final = 21
 _SOCKET: Final = struct.Struct("=BBxxI48s")
 """struct inet_diag_req_v2: family, protocol, states, and struct inet_diag_sockid."""
+_IDENTITY: Final = struct.Struct("!HH16s16s4x8s")
+"""struct inet_diag_sockid: the ports and addresses, local ones first, no interface, and the cookie."""
+_ANY_COOKIE: Final = b"\xff" * 8
+_LISTEN: Final = 10
 _INODE: Final = slice(68, 72)
 _REQUEST_WITH_INFO: Final = struct.pack("=3xB48xI4x", 1 << 1, 1 << 1)
 """struct inet_diag_req for ESTABLISHED sockets, with the extension INET_DIAG_INFO."""
@@ -68,6 +74,32 @@ def idle_times_ms(address: IPv4Address | IPv6Address, port: int) -> list[int]:
         for _, found in netlink.stream(netlink.SOCK_DIAG, _GET_TCP_SOCKETS, request)
         if found[4:6] == port.to_bytes(2, "big") and any(found[_INODE])
     ]
+
+
+def accepting_socket(connection: socket.socket) -> int:
+    """Return the inode of the local socket that listens for this client's connection; 0 if there is none.
+
+    The kernel finds both ends in its hash tables, so the cost does not depend on the number of sockets. Raises OSError.
+    """
+    server = connection.getpeername()[:2]
+    client = connection.getsockname()[:2]
+    try:
+        # Without an accepted end, the connection has left the node or was redirected past the listener.
+        if _find_socket(connection.family, server, client)[1] == _LISTEN:
+            return 0
+        listener = _find_socket(connection.family, server, (client[0], 0))
+    except FileNotFoundError:
+        return 0
+    return int.from_bytes(listener[_INODE], sys.byteorder)
+
+
+def _find_socket(family: int, local: tuple[str, int], peer: tuple[str, int]) -> bytes:
+    """Return struct inet_diag_msg of the socket that would receive the peer's packets. Raises OSError."""
+    addresses = (socket.inet_pton(family, host.partition("%")[0]) for host, _ in (local, peer))
+    identity = _IDENTITY.pack(local[1], peer[1], *addresses, _ANY_COOKIE)
+    return netlink.query(
+        netlink.SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _SOCKET.pack(family, socket.IPPROTO_TCP, 0, identity)
+    )[1]
 
 
 def discard_closed(address: IPv4Address | IPv6Address) -> None:

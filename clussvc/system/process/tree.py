@@ -30,6 +30,7 @@ from clussvc.system.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
+GROUP_MARKER: Final = "CLUSSVC_RESOURCE_GROUP"
 KILL_ROUND_MS: Final = 10
 """How long one round of killing waits for the processes to exit before it scans again."""
 EXEC_WAIT_MS: Final = 250

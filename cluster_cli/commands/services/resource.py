@@ -311,8 +311,16 @@ def reload(session: Session, resource: str) -> Screen:
 @option("--owner", Word("user[:group]"), "Its owner; by default the program's user.")
 @option("--mode", Word("mode"), "Its mode, such as 0640; by default 0644, or 0600 if it is secret.")
 @flag("--secret", "Never show or export its content.", "is_secret")
+@flag("--create-only", "Write it only if it is missing, even if its content changes here.")
 def add_file(
-    session: Session, resource: str, path: str, file: str, owner: str | None, mode: str | None, is_secret: bool
+    session: Session,
+    resource: str,
+    path: str,
+    file: str,
+    owner: str | None,
+    mode: str | None,
+    is_secret: bool,
+    create_only: bool = False,
 ) -> Screen:
     """Add or replace a configuration file of a program or container.
 
@@ -320,12 +328,12 @@ def add_file(
     """
     from pathlib import Path
 
-    from clussvc.model.user_input.config_files import FILES, SECRET_FILES, file_of
+    from clussvc.model.user_input.config_files import CREATE_ONLY, FILES, SECRET_FILES, file_of
     from cluster_cli.inputs.local_files import read_content
 
     try:
         content = read_content(None if file == "-" else Path(file))
-        item = file_of(path, {"content": content, "owner": owner, "mode": mode}).item
+        item = file_of(path, {"content": content, "owner": owner, "mode": mode, CREATE_ONLY: create_only}).item
     except ValueError as error:
         raise CommandFailed(Win32.INVALID_PARAMETER, f"The file was not added: {error}.", "bad-argument") from error
     name = f"{SECRET_FILES if is_secret else FILES}.{path}"

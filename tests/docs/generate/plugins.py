@@ -77,7 +77,7 @@ _RESOURCE_MEMBERS = {
     "Processes and waiting": """start_process run last_output stop_processes stop_left_ms report_kill wait_until
         watch_fd unwatch_fd""",
     "For types only": "remember forget report_waiting report_drained preparations limit_processes "
-    "mount_points report_memory_kills tell_copies server_certificate",
+    "mount_points other_group_of report_memory_kills tell_copies server_certificate",
 }
 
 _SCRIPT_MEMBERS = """add_property remove_property property_exists address_of_group path_on_disk folder_on_disk

@@ -29,6 +29,7 @@ from clussvc.state.replication.strictness import with_strictness
 from clussvc.state.resources.checkpoints import checkpoint_specs
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.secret_values import marked_names
+from clussvc.state.sharing.users import users_needed_by
 
 SUSPENSION_MARGIN_MS = 5_000
 """How much later than the service a monitor ends a suspension by itself."""
@@ -100,6 +101,7 @@ class SpecBuilder:
             server_identity=server_identity(config, resource, self._node),
             implied_mounts=implied_mounts(config, resource),
             state_folders=state_folders(config, resource),
+            system_users=users_needed_by(config, resource),
             reference_ids=reference_ids(config, info, private) if info else {},
         )
 

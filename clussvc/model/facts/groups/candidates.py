@@ -146,6 +146,18 @@ class CandidateHasRival(Fact, code="candidate-has-rival"):
         return f"{self.node} hosts {self.rival}, which has {kind} with {self.group}"
 
 
+class CandidateHasPort(Fact, code="candidate-has-port"):
+    """The node hosts a group that uses the same local port."""
+
+    node: str
+    rival: str
+    group: str
+    port: str
+
+    def wording(self) -> str:
+        return f"{self.node} hosts {self.rival}, which uses the same local port {self.port} as {self.group}"
+
+
 class CandidateLostNetwork(Fact, code="candidate-lost-network"):
     """A client network that the group needs has failed on the node."""
 

@@ -203,6 +203,19 @@ class UnexpectedStatus(Fact, code="unexpected-http-status"):
         return f"{self.target} responded with HTTP status {self.status}{advice}"
 
 
+class AnsweredByOtherGroup(Fact, code="answered-by-other-group"):
+    """A process of another group listens on the port of a local check."""
+
+    target: str
+    group: str
+
+    def wording(self) -> str:
+        return (
+            f"{self.target} is answered by a process of the group {self.group}; choose another port, or set"
+            " SharedPort=1 if that is a proxy or a server that this resource uses"
+        )
+
+
 class CheckFailed(Fact, code="program-check-failed"):
     """A program's ReadinessCheck or LivenessCheck has failed CheckFailures times in a row."""
 

@@ -33,7 +33,7 @@ from clussvc.resources.types.application.http_options import STATUSES
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
-from clussvc.resources.types.health.remote import HttpCheck, TcpCheck
+from clussvc.resources.types.health.remote import HttpCheck, TcpCheck, expect_own_server
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.process.load import work_ms
 
@@ -155,6 +155,7 @@ class ProgramChecks:
                 continue
             if isinstance(check, _ProgramCommand):
                 check.run = self._run_command
+            expect_own_server(check, self._resource, values)
             passed = threading.Event()
             threading.Thread(target=self._watch, args=(name, check, values, passed), name="check", daemon=True).start()
             if not self._await(name, passed, deadline_ms):

@@ -24,6 +24,7 @@ from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
+from clussvc.resources.types.application.user_properties import USER_PROPERTIES
 from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
 from clussvc.state.resources.value_rules import check_absolute
@@ -65,9 +66,10 @@ class GenericApplication(ResourceType):
                 level=3,
             ),
             *settings.SHARED_PROPERTIES,
+            *USER_PROPERTIES,
             *HOOK_PROPERTIES,
         ),
-        version=6,
+        version=7,
         capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True

@@ -17,6 +17,7 @@ from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.plugin.types.base import Process, Resource, ResourceType, text_property
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.application.user_properties import USER_PROPERTIES
 
 COMMANDS: Final = {
     "OnOnline": "The command for a start. The group does not wait for it. No shell is run.",
@@ -45,6 +46,7 @@ class NotifyCommand(ResourceType):
                 for name, doc in COMMANDS.items()
             ),
             PropertyInfo(name="User", kind="S", default="", doc="USER or USER:GROUP; empty: root."),
+            *USER_PROPERTIES,
             PropertyInfo(
                 name="Timeout",
                 kind="D",
@@ -55,6 +57,7 @@ class NotifyCommand(ResourceType):
                 unit="ms",
             ),
         ),
+        version=2,
         reloadable=True,
     )
     suspension_limits = "Its commands may have started a service, for example with systemctl, which would keep running."

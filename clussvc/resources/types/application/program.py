@@ -15,7 +15,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.program_values import USER_DIRECTORY, is_in_user_directory
 from clussvc.plugin.types.base import Finished, Process, Resource
-from clussvc.plugin.types.needs import forbidden, is_examined, missing
+from clussvc.plugin.types.needs import forbidden, is_examined, is_future_user, missing
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.interpreters import script_of
@@ -40,10 +40,10 @@ def command_of(values: Values, name: str = "CommandLine") -> list[str]:
     return argv
 
 
-def prepare(resource: Resource, values: Values, argv: Sequence[str]) -> None:
+def prepare(resource: Resource, values: Values, argv: Sequence[str], *, is_online: bool = False) -> None:
     """Write the configuration files, and apply the resource's limits to the processes that it starts from now on."""
     require_release(values, argv)
-    write_files(resource, values)
+    write_files(resource, values, is_online=is_online)
     settings.limit_resources(resource)
     settings.warn_if_exposed(resource, argv)
 
@@ -98,6 +98,8 @@ def node_problems(values: Values, commands: Sequence[Sequence[str]]) -> list[str
 
 def _unwritable_files(values: Values, paths: Sequence[str]) -> Iterator[str]:
     user, group = settings.account_of(values)
+    if is_future_user(user) or is_future_user(group):
+        return  # The start reports a directory to which the new user cannot write.
     for path in paths:
         if not is_in_user_directory(values, path) or not is_examined(path):
             continue

@@ -39,6 +39,7 @@ from clussvc.resources.types.application.generic_application import GenericAppli
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, is_prepared
 from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
+from clussvc.resources.types.application.user_properties import USER_PROPERTIES
 from clussvc.resources.types.task.runner import STOP_GRACE_MS, STORE_TIMEOUT_MS, Runner
 from clussvc.state.hooks.results import ResourceProblem, Verdict
 from clussvc.state.hooks.views import Change, ResourceView
@@ -126,6 +127,7 @@ class ScheduledTask(WithDuties, ResourceType):
                 level=4,
             ),
             *PROGRAM_PROPERTIES,
+            *USER_PROPERTIES,
             *HOOK_PROPERTIES,
             PropertyInfo(name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=4),
             PropertyInfo(

@@ -29,6 +29,7 @@ from clussvc.resources.types.application import checks
 from clussvc.resources.types.application.http_options import STATUSES, check_http_options
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS
+from clussvc.resources.types.health.remote import SHARED_PORT_PROPERTY
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.process import limits
 
@@ -79,6 +80,7 @@ SHARED_PROPERTIES: Final = (
         unit="ms",
     ),
     CHECK_HEADERS,
+    SHARED_PORT_PROPERTY,
     PropertyInfo(
         name="CheckStatus",
         kind="S",

@@ -125,7 +125,7 @@ class Container(ServerType):
             *HOOK_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=5,
+        version=6,
     )
     processes_only = True
     programs: ClassVar[Mapping[str, str]] = {"podman": "podman"}
@@ -360,6 +360,7 @@ class Container(ServerType):
             yield f"--stop-signal={number.value}"
         self._files = container_files.MountedFiles(variables.with_name("files"))
         yield from self._files.create(self.values)
+        container_files.create_in_volumes(self.values, volumes)
         yield from (f"--env={each}" for each in (*PROCESS_TAGS, f"CLUSSVC_ADDRESS={self.address}"))
         yield from (f"--hostname={each.Name}" for each in self.resource.providers("Network Name")[:1])
         for each in volumes:  # Existing data is relabelled only on request, because other services may need its label.

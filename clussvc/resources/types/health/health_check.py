@@ -24,7 +24,15 @@ from clussvc.resources.types.health.bgp import BgpCheck
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
 from clussvc.resources.types.health.local import CommandCheck, LinkCheck, ProcessCheck, UnitCheck
-from clussvc.resources.types.health.remote import HttpCheck, PingCheck, TcpCheck, is_host, parse_statuses
+from clussvc.resources.types.health.remote import (
+    SHARED_PORT_PROPERTY,
+    HttpCheck,
+    PingCheck,
+    TcpCheck,
+    expect_own_server,
+    is_host,
+    parse_statuses,
+)
 from clussvc.state.hooks.results import Verdict
 from clussvc.state.hooks.views import Change
 from clussvc.state.resources.value_rules import check_absolute
@@ -103,8 +111,9 @@ class HealthCheck(ResourceType):
             _text("CaFile", "", "For http: a PEM file with the trusted certificates; empty: the system's."),
             _number("VerifyCertificate", 1, 0, 1, "For http: 0 accepts any certificate."),
             CHECK_HEADERS,
+            SHARED_PORT_PROPERTY,
         ),
-        version=3,
+        version=4,
         capabilities=(Capability.CHECK, Capability.QUICK_RELEASE),
         reloadable=True,
     )
@@ -181,7 +190,7 @@ class HealthCheck(ResourceType):
             return True  # The rollback of a rejected change.
         if not self._failure and needs_trial(self._in_use, values):
             limit_ms = min(int(str(values["Timeout"])), self.resource.pending_timeout_ms // 2, TRIAL_MS_MAX)
-            if failure := self._attempts.once(_configured({**values, "Timeout": limit_ms})):
+            if failure := self._attempts.once(self._check_of({**values, "Timeout": limit_ms})):
                 if self._checks_a_service():
                     return False  # The change may suit the service's next start, as in a deployment.
                 raise ClusterError("not-alive", f"the changed check does not pass: {failure}")
@@ -216,9 +225,15 @@ class HealthCheck(ResourceType):
     def looks_alive(self) -> bool:
         return not self._failure
 
+    def _check_of(self, values: Values) -> Check:
+        check = _configured(values)
+        if self._checks_a_service():  # Otherwise it is meant for a server that something else runs.
+            expect_own_server(check, self.resource, values)
+        return check
+
     def _start_thread(self) -> None:
         self._in_use = current_values(self)
-        check = _configured(self._in_use)
+        check = self._check_of(self._in_use)
         threading.Thread(target=self._count, args=(check, self._stopping), name="check", daemon=True).start()
 
     def _count(self, check: Check, stopping: threading.Event) -> None:

@@ -13,12 +13,16 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.resources.causes import NoResponse, UnexpectedStatus
+from clussvc.model.facts.resources.causes import AnsweredByOtherGroup, NoResponse, UnexpectedStatus
+from clussvc.model.levels import LOCAL_PORTS_LEVEL
+from clussvc.model.user_input.programs import SHARED_PORT
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import headers_of, server_name
 from clussvc.system.guarded import GuardedPath
+from clussvc.system.net.listeners import answering_process
 from clussvc.system.process.load import stretched_ms
 
 if TYPE_CHECKING:
@@ -26,6 +30,13 @@ if TYPE_CHECKING:
 
 BODY_BYTES_MAX: Final = 65_536
 PING_TARGETS_MAX: Final = 16
+SHARED_PORT_PROPERTY: Final = PropertyInfo(
+    name=SHARED_PORT,
+    kind="D",
+    maximum=1,
+    doc="1: a proxy or another server that is not the group's own may answer its TCP and HTTP checks.",
+    level=LOCAL_PORTS_LEVEL,
+)
 _HOST_NAME: Final = re.compile(r"(?![\d.]+$)[\w-]{1,63}(\.[\w-]{1,63})*\.?", re.ASCII)
 
 
@@ -47,11 +58,22 @@ def parse_statuses(text: str) -> set[int]:
     return statuses
 
 
+def expect_own_server(check: Check, resource: Resource, values: Values) -> None:
+    """Make a TCP or HTTP check fail if another group answers it, unless these properties expect that."""
+    if isinstance(check, TcpCheck):
+        # Below that level, SharedPort cannot be set.
+        is_exempt = resource.level < LOCAL_PORTS_LEVEL or values.get(SHARED_PORT) or values.get("Invert")
+        check.is_own_server = not is_exempt
+
+
 class TcpCheck(Check):
     """Passes if a TCP port accepts a connection.
 
     Socket timeouts limit neither a name lookup nor a response that trickles in, so each attempt runs in a thread.
     """
+
+    is_own_server = False
+    """The server belongs to the resource's group, so the check fails if a process of another group answers."""
 
     def __init__(self, values: Values) -> None:
         super().__init__(values)
@@ -71,7 +93,9 @@ class TcpCheck(Check):
         results: list[str] = []
         self._limit_s = stretched_ms(self.timeout_ms) / 1000
         if self._thread is None or not self._thread.is_alive():
-            self._thread = threading.Thread(target=lambda: results.append(self._connect()), name="check", daemon=True)
+            self._thread = threading.Thread(
+                target=lambda: results.append(self._connect(resource)), name="check", daemon=True
+            )
             self._thread.start()
         self._thread.join(self._limit_s)
         if results:
@@ -84,14 +108,19 @@ class TcpCheck(Check):
     def _timed_out(self) -> str:
         return NoResponse(target=self._name, limit_ms=self.timeout_ms)
 
-    def _connect(self) -> str:
+    def _connect(self, resource: Resource) -> str:
         try:
             with socket.create_connection((self.host, self.port), self._limit_s) as self._socket:
-                return self._exchange(self._socket)
+                return self._other_group(resource, self._socket) or self._exchange(self._socket)
         except TimeoutError:
             return self._timed_out()
         except OSError as error:
             return f"{self._name}: {getattr(error, 'verify_message', '') or error.strerror or error}"
+
+    def _other_group(self, resource: Resource, connected: socket.socket) -> str:
+        pid = answering_process(connected) if self.is_own_server else 0
+        group = resource.other_group_of(pid) if pid else ""
+        return group and AnsweredByOtherGroup(target=self._name, group=group)
 
     def _exchange(self, connected: socket.socket) -> str:
         return ""

@@ -16,6 +16,7 @@ from clussvc.plugin.sdk.paths import private_run_directory
 from clussvc.plugin.sdk.server import ServerType, Values
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.application.user_properties import USER_PROPERTIES
 from clussvc.state.hooks.results import Verdict
 from clussvc.state.hooks.views import Change
 
@@ -42,6 +43,7 @@ class MessageTrigger(ServerType):
                 syntax="command",
             ),
             PropertyInfo(name="User", kind="S", default="nobody", doc="The user that runs the program."),
+            *USER_PROPERTIES,
             PropertyInfo(
                 name="TimeLimit",
                 kind="D",
@@ -55,7 +57,7 @@ class MessageTrigger(ServerType):
             PropertyInfo(name="VirtualHost", kind="S", default="/", doc="The virtual host of the queue."),
         ),
         required_dependencies=("Message Queuing",),
-        version=2,
+        version=3,
     )
     processes_only = True
     _reported_failures = 0

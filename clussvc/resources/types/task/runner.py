@@ -165,7 +165,7 @@ class Runner:
         """Run the program until it exits or the runner is aborted. Raises ClusterError."""
         argv = program.command_of(values)
         limit_s = int(str(values["TimeLimit"]))
-        program.prepare(self._resource, values, argv)
+        program.prepare(self._resource, values, argv, is_online=True)
         self._stop_signal = settings.signal_of(values, "StopSignal")
         process = program.start(self._resource, values, argv, essential=False)
         self._process = process

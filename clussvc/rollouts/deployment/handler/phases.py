@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, cast
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.property_mistakes import mistake_notes
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
+from clussvc.admin.checks.rights.sharing import sharing_refusal
 from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
@@ -85,6 +86,7 @@ class Phases:
                 *self._rollback_notes(after, target),
                 *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource),
             ]
+            notes[:0] = self._sharing_notes(after)
             notes += comparison.catch_up_notes(self._before, running, target)
             notes += task_notes(self._before, after)
             notes += mistake_notes(self._before, after)
@@ -154,6 +156,15 @@ class Phases:
                 _add(dry_run, [RecordRevision(group=group.id, revision=revision)])
         return Batch(updates=tuple(dry_run.updates), whole=True)
 
+    def _sharing_notes(self, after: Config) -> list[str]:
+        """Refuse a conflict over a file or a user, unless an earlier revision returns. Describe the other conflicts."""
+        notes: list[str] = []
+        if isinstance(cast("object", self._handler.access), UnprivilegedAccess):
+            return notes  # Secret files are placeholders here. The plan of the deployment compares the real ones.
+        restoring = self._source.revert or bool(self._source.group)
+        raise_if_refused(sharing_refusal(self._before, after, notes, restoring=restoring))
+        return notes
+
     def _rollback_notes(self, after: Config, target: Target) -> Iterator[str]:
         group = self._before.group_named(self._source.group)
         if group is None or not target.restores:
@@ -200,6 +211,7 @@ class Phases:
 
     def _prepare(self, dry_run: DryRun, changes: list[Change], identifier: str) -> None:
         dry_run.keeps_users = self._keeps_users
+        dry_run.is_outcome = False
         dry_run.rolling_back = bool(self._source.group)
         if changes:
             self._handler.prepare_batch(dry_run, changes, identifier)

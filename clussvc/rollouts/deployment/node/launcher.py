@@ -28,6 +28,7 @@ from clussvc.rollouts.deployment.handler.command_queries import COMMAND, Command
 from clussvc.rollouts.deployment.node.records import CommandRecord, Job, prune
 from clussvc.state.instances import resource_instances
 from clussvc.state.secret_values import wholly_secret
+from clussvc.state.sharing.users import users_needed_by
 from clussvc.system import codec
 from clussvc.system.files import sync_directory
 
@@ -99,6 +100,7 @@ def job_of(config: Config, resource: Resource, order: CommandOrder, node: NodeId
         private=values,
         providers=providers_of(config, resource, node),
         secret_names=tuple(sorted(secret_names)),
+        system_users=users_needed_by(config, resource),
     )
     return Job(
         purpose=order.purpose,

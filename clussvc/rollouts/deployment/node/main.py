@@ -24,6 +24,7 @@ from clussvc.rollouts.deployment.node.output import CallerOutput, HookOutput, Ou
 from clussvc.rollouts.deployment.node.records import CommandRecord, Job
 from clussvc.rollouts.deployment.node.supervisor import POLL_S, Supervisor, Unsuccessful
 from clussvc.system import codec, masking
+from clussvc.system.host.accounts import provide_users
 from clussvc.system.process.priority import reset_priority
 from clussvc.system.syscalls import LIBC
 
@@ -97,6 +98,7 @@ class _Runner:
             raise Unsuccessful(CommandState(phase="failed", reason=reason))
 
     def _execute(self, argv: Sequence[str], output: Output, *, prepares: bool = False) -> None:
+        provide_users(self._job.spec.system_users)
         run = containers.run if IMAGE in self._values else programs.run
         run(self._supervisor, argv, output, prepares=prepares)
 

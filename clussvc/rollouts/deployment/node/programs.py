@@ -8,7 +8,7 @@ from pathlib import Path
 
 from clussvc.plugin.sdk.provider import provider_in
 from clussvc.resources.types.application import program, settings
-from clussvc.resources.types.application.file_writer import declared_files
+from clussvc.resources.types.application.file_writer import DeclaredFile, declared_files
 from clussvc.rollouts.deployment.node.output import Output
 from clussvc.rollouts.deployment.node.private_files import private_files
 from clussvc.rollouts.deployment.node.supervisor import Supervisor
@@ -35,10 +35,14 @@ def run(supervisor: Supervisor, argv: Sequence[str], output: Output, *, prepares
     def is_wanted(path: str) -> bool:
         return not prepares or not _is_in_the_way(Path(path), directory, argv)
 
-    keep = supervisor.job.purpose == "run" and not prepares
-    for file in declared_files(values) if keep else ():
-        file.remember(supervisor.record.directory.parents[1], spec.resource)
-    with private_files(values, supervisor.record.private, is_wanted, keep=keep):
+    def is_kept(file: DeclaredFile) -> bool:
+        # A migration may add the keys with which it has encrypted the data.
+        return not prepares and (supervisor.job.purpose == "run" or file.create_only)
+
+    node_run = supervisor.record.directory.parents[1]
+    for file in filter(is_kept, declared_files(values)):
+        file.remember(node_run, spec.resource)
+    with private_files(values, node_run, supervisor.record.private, is_wanted, is_kept):
         command = Launch(
             argv=[program.locate(values, argv[0]), *argv[1:]],
             directory=str(_nearest_existing(Path(directory))) if prepares else directory,

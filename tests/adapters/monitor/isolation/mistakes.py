@@ -85,6 +85,7 @@ CALLS = {
     "report_drained": {},
     "limit_processes": {"memory_bytes": 0, "cpu_percent": 0},
     "report_memory_kills": {},
+    "other_group_of": {"pid": 1},
     "process.send_signal": {"number": 0},
     "report_health": {"state": "busy", "answer": "text", "limit_ms": 1000},
     "hand_over_processes": {"successor": None},

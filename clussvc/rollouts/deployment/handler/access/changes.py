@@ -9,13 +9,14 @@ from collections.abc import Collection, Iterator
 
 from clussvc.admin.checks.deploy_tokens import Avoidable
 from clussvc.model.config import Config
-from clussvc.model.ids import ResourceId
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.cluster_address import ADDRESS_RESOURCE, NAME_RESOURCE
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.access import allow_list, programs
 from clussvc.state.object_values import DEPENDENCIES, PRIVATE, Values, config_objects, values_of
+from clussvc.state.sharing.ports import groups_with_port, local_ports
 
 
 def denied_changes(before: Config, after: Config, groups: Collection[str]) -> Iterator[str | Avoidable]:
@@ -36,6 +37,15 @@ def denied_changes(before: Config, after: Config, groups: Collection[str]) -> It
             yield from (f"change {name} of group {item.name!r}" for name in names if name not in allow_list.OF_GROUP)
         else:
             yield f"{'change' if old else 'create'} the {key[0]} {item.name!r}: it is limited to other groups"
+    yield from _taken_ports(before, after, groups)
+
+
+def _taken_ports(before: Config, after: Config, groups: Collection[str]) -> Iterator[str]:
+    """Deny the local port of another group, which could then be displaced or kept off a node."""
+    for group in map(GroupId, groups):
+        for port in sorted(local_ports(after, group) - local_ports(before, group)):
+            if not groups_with_port(after, port).issubset(groups):
+                yield f"use the local port {port}: another group has it"
 
 
 def _of_resource(before: Config, after: Config, resource: Resource, names: list[str]) -> Iterator[str | Avoidable]:

@@ -103,7 +103,7 @@ def test_below_the_user_directory_neither_a_start_nor_a_hook_writes_where_the_us
 
     with pytest.raises(PermissionError, match="may not change"):
         next(file_writer.declared_files(values)).write()
-    with pytest.raises(ClusterError, match="may not change"), private_files(values, top / "scratch", bool, keep=True):
+    with pytest.raises(ClusterError, match="may not change"), private_files(values, top, top / "scratch", bool, bool):
         pass
 
     assert sorted(top.rglob("*")) == before

@@ -76,7 +76,7 @@ def test_a_container_has_its_user_secrets_files_checks_and_signals(site, image):
     script = (
         "trap '/busybox cat /etc/a /etc/key >/data/seen' HUP;"
         " trap 'echo $WORD $(/busybox id -u) $(ulimit -n) >/data/end; exit' USR1;"
-        " echo >/data/up; while :; do /busybox sleep 999 & wait; done"
+        " echo edited >>/data/conf/keys; echo >/data/up; while :; do /busybox sleep 999 & wait; done"
     )
     values = {
         "CommandLine": shlex.join(["/busybox", "sh", "-c", script]),
@@ -84,7 +84,7 @@ def test_a_container_has_its_user_secrets_files_checks_and_signals(site, image):
         "User": "999",
         "SecretEnvironment": ("WORD=a b",),
         "ConfigFiles": ("/etc/a\none",),
-        "SecretConfigFiles": ("/etc/key\n key",),
+        "SecretConfigFiles": ("/etc/key\n key", "/data/conf/keys create-only=yes\ndeclared "),
         "ReadinessCheck": "/busybox cat /data/up /etc/key",
         "StopSignal": "USR1",
         "ReloadSignal": "HUP",
@@ -97,6 +97,7 @@ def test_a_container_has_its_user_secrets_files_checks_and_signals(site, image):
     wait_until(lambda: seen.exists() and "two key" == seen.read_text(), "it has reloaded")
     site.offline(app)
 
+    assert "declared edited\n" == (site.disk / "own/conf/keys").read_text()
     assert "a b 999 99\n" == (site.disk / "own/end").read_text()
     assert not list(site.driver.directory.glob("own/*/*"))
 
