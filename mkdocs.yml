@@ -53,6 +53,7 @@ nav:
       - concepts/overview.md
       - concepts/quorum-and-split-brain.md
       - concepts/status-and-health.md
+      - concepts/data-and-crashes.md
       - concepts/suspension.md
       - concepts/comparison.md
   - Guarantees and design:

@@ -76,7 +76,7 @@ REPLICATED = (
         "Config.secret_properties Node.secret_properties Group.secret_properties Resource.secret_properties"
         " FenceDevice.secret_properties Node.limits Group.uses Group.anti_affinity Group.strict_anti_affinity"
         " Group.firm_dependencies Group.firm_local_dependencies Group.soft_dependencies"
-        " Group.soft_local_dependencies Group.node_conditions Resource.required_mounts",
+        " Group.soft_local_dependencies Group.node_conditions Resource.required_mounts Resource.local_directories",
         "one log entry",
         "the user replaces the whole value",
     ),

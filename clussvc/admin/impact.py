@@ -11,6 +11,8 @@ from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import TargetChecks, check_targets, nodes_to_avoid, ready_target
+from clussvc.diagnostics.data.locations import DataMap
+from clussvc.diagnostics.observed import is_current, observed
 from clussvc.diagnostics.prediction import Loss
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -34,6 +36,7 @@ from clussvc.model.facts.groups.events import GroupEvent
 from clussvc.model.facts.groups.simulation import GroupOutcome
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
+from clussvc.model.resources.data.locations import DataKind, DataLocation
 from clussvc.model.resources.traits import Capability
 from clussvc.quorum.membership.links.description import find_cuts
 from clussvc.state.hooks.views import ClusterView, ResourceView
@@ -88,6 +91,7 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
         what_if = replace(outage, event=what_if.event, quorum=reason, steps=("Every group would stop.",))
     if hidden and not isinstance(hypothesis, GroupMoved):
         what_if = _without_group(hidden, what_if)
+    what_if = replace(what_if, data=_affected_data(access, config, hypothesis, projection.config))
     if not what_if.holds:
         return what_if
     if isinstance(hypothesis, NodeDies):
@@ -104,6 +108,21 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
         access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
     )
     return replace(what_if, doubts=tuple(readiness_warnings(config, checked.config)))
+
+
+def _affected_data(
+    access: ClusterAccess, config: Config, hypothesis: Hypothesis, after: Config
+) -> tuple[DataLocation, ...]:
+    """Return the data of the nodes that fail, or else the local files that the moving groups leave behind."""
+    view = access.view()
+    failed: frozenset[NodeId] = frozenset()
+    if isinstance(hypothesis, NodeDies | NodesDie):
+        failed = frozenset(hypothesis.nodes if isinstance(hypothesis, NodesDie) else (hypothesis.node,))
+    data = DataMap(observed(config, view), is_current=is_current(view), failed=failed)
+    if failed:
+        return data.on_failed_nodes()
+    moving = (config.groups[key] for key in new_owners(config, after) if key in config.groups)
+    return tuple(location for location in data.at_risk(moving) if location.kind is DataKind.LOCAL_FILES)
 
 
 def _as_commanded(access: ClusterAccess, config: Config, move: GroupMoved) -> GroupMoved:

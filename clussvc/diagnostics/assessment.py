@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from clussvc.diagnostics.data.locations import DataMap
 from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.databases.replication import Replication, replications
 from clussvc.diagnostics.rules.sources import find_problems
@@ -56,6 +57,7 @@ class Assessment:
         self.latent = [problem for problem in problems if problem.health is Health.OK]
         """What the probes have found that does not affect health now, such as an offline group that cannot start."""
         self.replications = replications(config, figures if self.is_current else NO_FIGURES)
+        self.data = DataMap(config, is_current=self.is_current)
         self._badly_linked = {node for cut in find_cuts(config.nodes, view.links) for node in cut.suspects}
         self._by_group: dict[str, list[Problem]] = {}
         for problem in self.problems:

@@ -80,6 +80,7 @@ GROUPS: Final = {
     "keyless-tables": "Large tables have no primary key, which can delay replicas and their promotion.",
     "move-loses-data stop-loses-data": "A resource has data that a move or a stop would lose, so that needs `--force`.",
     "data-lost": "A resource was moved or started without its newest data, and nobody has cleared that yet.",
+    "local-data": "A program writes files to a directory that does not move with its group.",
     "resource-warning": "A resource reports any other warning.",
     "data-comparison": "No replica is promoted, because the data of a node are unknown, or the copies have diverged.",
     "promotion-delayed": "A promotion waits until the replica has applied what it has received.",

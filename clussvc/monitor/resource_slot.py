@@ -12,6 +12,7 @@ from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.pool import Call
 from clussvc.monitor.handle.resource_handle import ResourceHandle
+from clussvc.system.process.written_files import ProgramFiles
 
 
 class TypeInstance(Protocol):
@@ -104,6 +105,14 @@ class RunsPrograms(Protocol):
 
     def start_proves_readiness(self) -> bool:
         """Return whether ``online`` has waited until the program was ready."""
+
+
+@runtime_checkable
+class WritesFiles(Protocol):
+    """Additional method of types that run any program, whose data the cluster therefore does not know."""
+
+    def program_files(self) -> ProgramFiles:
+        """Return what is known about the files of the running program. Must not block."""
 
 
 class TypeRegistry(Protocol):

@@ -106,6 +106,7 @@ from clussvc.monitor.service_link import BATCH_MS, ServiceLink
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.resumer import Resumer
 from clussvc.monitor.sync_set_client import SyncSetClient
+from clussvc.monitor.volumes.local_writes import LocalWrites
 from clussvc.monitor.workers.registry import MonitorTypes
 from clussvc.monitor.workers.supervisor import WorkerSupervisor
 from clussvc.plugin.monitor_link.active_calls import ActiveCalls
@@ -166,6 +167,7 @@ class ResourceMonitor(HandleSink):
         self._checkpoints = CheckpointManager(run_directory, self.property_changed, keys)
         self._checkpointed: dict[ResourceId, None] = {}
         """The resources whose checkpoints are scanned. No scan is scheduled while there are none."""
+        self._local_writes = LocalWrites()
         self._entry = EntryPoints(
             self._types,
             self._undo_log,
@@ -241,6 +243,7 @@ class ResourceMonitor(HandleSink):
         self._outputs.logs.close(slot.spec.resource)
         self._cgroups.forget_limits(slot.spec.resource)
         self._checkpoints.forget(slot)
+        self._local_writes.forget(slot.spec.resource)
 
     def _make_handle(self, spec: ResourceSpec) -> ResourceHandle:
         self._outputs.logs.open(spec.resource)
@@ -402,6 +405,7 @@ class ResourceMonitor(HandleSink):
             self._cgroups.sort()
             self._cgroups.record_escaped(orphans)
             self._warn_of_old_code()
+            self._local_writes.visit_due(list(self._states.slots.values()), monotonic_ms() / 1000)
 
         self._pool.submit(Call(CallKind.INTERNAL, None, work, HOUSEKEEPING_MS))
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.user_input import units
+from clussvc.model.user_input.text import width
 from clussvc.plugin.commands.output import databases, layout, restore_tests
 from clussvc.plugin.commands.output.health import (
     UNLIMITED,
@@ -24,12 +25,14 @@ from clussvc.plugin.commands.output.health import (
     wrapped,
 )
 from clussvc.plugin.commands.output.layout import Paint, cell, shortened
+from clussvc.plugin.commands.preview import data_locations
 
 LINES_MIN: Final = 20
 NODE_ROWS_MAX: Final = 5
 """With more nodes, a screen that is too short for everything has a summary of them instead of a table."""
 GROUP_LINES_MIN: Final = 3
 """The heading, the worst group, and the count of the others."""
+DESCRIPTION_COLUMNS: Final = 40
 
 
 def overview(health: Data, paint: Paint, size: tuple[int, int] | None) -> list[str]:
@@ -149,13 +152,27 @@ def _groups(health: Data, paint: Paint, columns: int | None, lines: int) -> list
     rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), layout.text(_addresses(one))) for one in shown]
     header = ("GROUP", "HEALTH", "STATE", "NODE", "ADDRESSES")
     providers = [layout.text(one.get("depends_on")) for one in shown]
-    table = layout.table(*_with_column(header, rows, "DEPENDS ON", providers), paint, columns) if shown else []
+    content = _with_column(header, rows, "DEPENDS ON", providers)
+    for title, describe in (("LOSS IN A CRASH", _crash_loss), ("DESCRIPTION", _short_description)):
+        wider = _with_column(*content, title, [describe(one) for one in shown])
+        if columns is None or max(map(width, layout.table(*wider, layout.plain))) <= columns:
+            content = wider
+    table = layout.table(*content, paint, columns) if shown else []
     if len(shown) == total:
         return table
     left: Counter[str] = Counter(health["counts"]) - Counter(one["health"] for one in shown)
     counts = ", ".join(f"{left[level]} {level}" for level in ("failed", "unknown", "degraded", "ok") if left[level])
     remedy = "cluster group list" if columns is None else "--full"
     return [*table, shortened(f"... and {total - len(shown)} more ({counts}); see {remedy}", columns)]
+
+
+def _crash_loss(group: Data) -> str:
+    worst = group.get("crash_loss")
+    return f"{worst['loss']} ({', '.join(worst['kinds'])})".replace("-", " ") if worst else ""
+
+
+def _short_description(one: Data) -> str:
+    return shortened(cell(one.get("description")), DESCRIPTION_COLUMNS)
 
 
 def _addresses(group: Data) -> list[str]:
@@ -238,6 +255,7 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
     lines = layout.facts(
         [
             ("Group", group["name"]),
+            ("Description", group.get("description")),
             ("Health", group["health"]),
             ("State", f"{state_of(group)}{since}"),
             ("Desired state", group["desired"]),
@@ -254,7 +272,12 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
         for one in group["resources"]
     ]
     if rows:
-        lines += ["", *layout.table(("RESOURCE", "HEALTH", "STATE", "NODE", "TYPE", "DEPENDS ON"), rows, paint)]
+        header = ("RESOURCE", "HEALTH", "STATE", "NODE", "TYPE", "DEPENDS ON")
+        descriptions = [one.get("description", "") for one in group["resources"]]
+        lines += ["", *layout.table(*_with_column(header, rows, "DESCRIPTION", descriptions), paint)]
+    title, locations = data_locations("Data:", group, of_group=group["name"])
+    if locations:
+        lines += ["", paint(title, "heading"), *(f"  {location}" for location in locations)]
     return [*lines, *problem_section(group["problems"], now_ms, paint)]
 
 

@@ -95,6 +95,12 @@ def test_one_variable_and_a_secret_from_a_file(cluster, tmp_path):
     assert "Nothing needs" in cluster("deploy", "App", "Environment.A=1").stdout
 
 
+def test_the_history_has_the_reasons(cluster):
+    assert 0 == cluster("deploy", "App", "Environment.A=1", "--reason", "Ann asked for it").exit_code
+
+    assert cluster("deploy", "history", "WEB").stdout.endswith("Ann asked for it\n")
+
+
 def test_a_mistyped_verb_gets_a_suggestion(cluster):
     assert "Did you mean 'history'" in cluster("deploy", "hisotry", "WEB").stderr
 

@@ -464,9 +464,11 @@ class ClusterHandler(Handler):
                 unchecked += (f"Not checked, because they have no Site: {', '.join(without)}.",)
             groups = without_instances(config.groups.values()) if kind == "node" and check_now else []
             outages = expected_outages(config, groups, wall_ms())
-            return replace(found, unchecked=unchecked, outages=tuple(outages.values()))
+            data = assessment.data.at_risk(groups)
+            return replace(found, unchecked=unchecked, outages=tuple(outages.values()), data=data)
 
-        return encoded(tolerance(assess(self.access, self.config, self.access.view()), analyze))
+        assessment = assess(self.access, self.config, self.access.view())
+        return encoded(tolerance(assessment, analyze))
 
     @answers(api.cluster.next_page)
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> ClusterPage:

@@ -28,6 +28,7 @@ from clussvc.admin.views import dto, instances
 from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
+from clussvc.diagnostics.data.locations import DataMap
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.observed import is_current, observed
 from clussvc.diagnostics.status.constraint_report import dependency_report, firm_dependent_rows
@@ -113,6 +114,8 @@ class GroupHandler(Handler):
         group, view = self.group(name), self.access.view()
         config = recheck_unready(self.access, self.config, group) if is_current(view) else self.config
         found = explain_group(config, group.id, now_ms=wall_ms(), uptimes=view.trials)
+        data = DataMap(observed(config, view), is_current=is_current(view)).used_by(group)
+        found = replace(found, description=group.description, data=tuple(data))
         suspended = suspension_sentence(self.config, group, view)
         if not is_current(view):
             here = self.config.node_name(view.node)

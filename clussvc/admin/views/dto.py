@@ -33,7 +33,6 @@ from clussvc.model.properties.common import PropertyDef
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Report
-from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.security.secrets import masked_text
@@ -48,6 +47,7 @@ from clussvc.state.object_values import alternatives_of
 from clussvc.state.paths.implied import (
     implied_reasons,
 )
+from clussvc.state.resources.data_risks import durability_risks
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.secret_values import shown_quorum_path
 
@@ -271,7 +271,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> ResourceR
         row["disabled"] = True
     if resource.active_warnings:
         row["warnings"] = list(resource.active_warnings)
-        if unsafe := [text for key, text in resource.warnings.items() if code_in(key) == DURABILITY]:
+        if unsafe := durability_risks(resource):
             row["durability_exceptions"] = unsafe
     if resource.restart_pending:
         row["restart_pending"] = resource.restart_pending

@@ -2,9 +2,11 @@
 
 from typing import NotRequired, TypedDict
 
+from clussvc.api.requests import Encoded
 from clussvc.api.results.objects import FromNode, ProblemRow
 from clussvc.api.results.operations import OperationRow
 from clussvc.api.results.patching import PatchWindow
+from clussvc.model.resources.data.locations import DataLocation
 
 
 class CapacityRow(TypedDict):
@@ -123,6 +125,7 @@ class _Managed(_Observed):
     desired: str
     restart_pending: bool
     depends_on: list[str]
+    description: NotRequired[str]
 
 
 class ResourceHealth(_Managed):
@@ -130,6 +133,13 @@ class ResourceHealth(_Managed):
     type: str
     type_name: str
     disabled: bool
+
+
+class CrashLoss(TypedDict):
+    loss: str
+    """The greatest loss among the known data: a value of ``DataLoss``."""
+    kinds: list[str]
+    """The kinds of data that have this loss."""
 
 
 class GroupHealth(_Managed):
@@ -148,11 +158,14 @@ class GroupHealth(_Managed):
     restore_test: NotRequired[RestoreTestStatus]
     database: NotRequired[DatabaseStatus]
     backups: NotRequired[BackupStatus]
+    crash_loss: NotRequired[CrashLoss]
+    """Missing if the cluster knows no data of the group, and for a parallel group."""
 
 
 class GroupReport(GroupHealth, GroupConstraints):
     problems: list[ProblemRow]
     resources: list[ResourceHealth]
+    data: list[Encoded[DataLocation]]
 
 
 class NodeHealth(TypedDict):

@@ -98,12 +98,16 @@ def describe_node(found: Assessment, node: Node) -> Iterator[tuple[str, list[str
 
 
 def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
-    """Describe a resource's state and its problems."""
+    """Describe a resource's state, its data and its problems."""
     config = found.config
     for member in resource_instances(config, resource) or [config.resources[resource.id]]:
         yield _describe_state(found, with_implied(config, member))
+    if resource.description:
+        yield f"Description: {resource.description}"
     for disk, because in implied_reasons(config, resource).items():
         yield f"It starts after {disk} and stops before it, because {because}."
+    locations = found.data.owned_by(config.groups[resource.group])
+    yield from (location.text for location in locations if location.resource == resource.name)
     problems = own_problems(found, resource)
     yield from describe_problems([*problems, *underlying_problems(found, problems)])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.diagnostics.data.problems import local_data_problems
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules import (
     autonomy_problems,
@@ -61,6 +62,7 @@ RULES: Final[tuple[Rule, ...]] = (
     constraint_problems.constraint_problems,
     constraint_problems.ineffective_constraints,
     group_problems.warning_problems,
+    local_data_problems,
     group_problems.restart_problems,
     group_problems.readiness_problems,
     duty_problems.duty_problems,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.api.engine.rows import operation_row
 from clussvc.api.requests import encoded
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.data.locations import worst_locations
 from clussvc.diagnostics.rules.databases.restore_tests import restore_test_status
 from clussvc.diagnostics.rules.group_problems import is_serving
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_rows
@@ -113,7 +114,8 @@ def group_report(found: Assessment, group: Group) -> GroupReport:
     problems = sorted((*general, *found.problems_of(group)), key=lambda each: -each.health.rank)
     resources = [_resource_row(found, each) for each in found.config.resources_of(group.id)]
     row, constraints = group_row(found, group), constraint_report(found.config, group)
-    return {**row, **constraints, "problems": problem_rows(problems), "resources": resources}
+    data = [encoded(location) for location in found.data.used_by(group)]
+    return {**row, **constraints, "problems": problem_rows(problems), "resources": resources, "data": data}
 
 
 def problem_rows(problems: list[Problem]) -> list[ProblemRow]:
@@ -163,6 +165,12 @@ def group_row(found: Assessment, group: Group) -> GroupHealth:
         "instances": [_instance_row(found, each) for each in config.instances_of(group.id)],
         "nodes_without_replica": _nodes_without_replica(found, group),
     }
+    if group.description:
+        row["description"] = group.description
+    exposed = [] if row["parallel"] else worst_locations(found.data.used_by(group))
+    if exposed:
+        kinds = dict.fromkeys(location.kind.value for location in exposed)
+        row["crash_loss"] = {"loss": exposed[0].loss.value, "kinds": list(kinds)}
     if found.is_current and awaited_turn(config, group):
         row["awaits_turn"] = True
     if database := _database(found, group):
@@ -253,6 +261,8 @@ def _resource_row(found: Assessment, resource: Resource) -> ResourceHealth:
         ),
         "depends_on": [config.resources[each].name for each in resource.depends_on],
     }
+    if resource.description:
+        row["description"] = resource.description
     implied = implied_reasons(config, resource)
     if implied:
         row["implied_dependencies"] = implied

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.observed import nodes_without_lease, unreachable_nodes
@@ -44,4 +45,6 @@ def tolerance(found: Assessment, analyze: Callable[[], Resilience]) -> Resilienc
     if not found.is_current or found.view.leaderless or unreachable_nodes(found.config, found.view):
         return obstacle
     analysis = analyze()
-    return Resilience(safe=False, because=(*obstacle.because, *analysis.because), outages=analysis.outages)
+    return replace(
+        obstacle, because=(*obstacle.because, *analysis.because), outages=analysis.outages, data=analysis.data
+    )

@@ -29,6 +29,7 @@ from clussvc.state.constraints.feasibility import infeasibility
 from clussvc.state.paths.implied import (
     members_with_implied,
 )
+from clussvc.state.paths.local_data import unaccepted_directories
 from clussvc.state.resources.data_risks import move_risks, stop_risks
 from clussvc.state.resources.dependency import blocked_by
 
@@ -239,6 +240,10 @@ def _unsaved_data(compared: Comparison, interrupted: Set[ResourceId]) -> Iterato
         if group.owner is not None and target != group.owner:
             action = f"Moving {resource.name} to {compared.after.node_name(target)}"
             risks = move_risks(before, resource)
+            if directories := unaccepted_directories(before, resource):
+                yield Caution(
+                    code=DATA_LOST, text=f"{action} would leave its files in {', '.join(directories)} behind."
+                )
         else:
             action = f"Stopping {resource.name}"
             risks = stop_risks(resource) if resource.id in interrupted else {}

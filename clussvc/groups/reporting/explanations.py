@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.model.resources.data.locations import DataLocation
 from clussvc.quorum.recovery.outage import ExpectedOutage
 
 
@@ -32,6 +33,9 @@ class Explanation:
     policies: tuple[str, ...]
     outage: ExpectedOutage | None = None
     """None if the group does not run, or if other instances of it would go on serving."""
+    description: str = ""
+    data: tuple[DataLocation, ...] = ()
+    """Its own data, and those of the groups on which it depends."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,3 +48,5 @@ class Resilience:
     """One sentence for each node that did not answer the readiness check, so that its last report was used."""
     outages: tuple[ExpectedOutage, ...] = ()
     """In a simulation of any node's failure, the expected outage of each group."""
+    data: tuple[DataLocation, ...] = ()
+    """In that simulation, the data of which a crash of their group's owner may lose something."""

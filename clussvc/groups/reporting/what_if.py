@@ -39,6 +39,7 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.locations import DataLocation
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.membership.regroup import next_eviction
 from clussvc.quorum.recovery.outage import ExpectedOutage
@@ -175,6 +176,8 @@ class WhatIf:
     """Whether the remaining nodes would hold quorum."""
     outages: tuple[ExpectedOutage, ...] = ()
     """For a simulated failure of nodes, the expected outage of each of their groups."""
+    data: tuple[DataLocation, ...] = ()
+    """For a failure of nodes, the data of their groups. For another event, the local files of the groups that move."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,6 +10,7 @@ from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, RELOAD_DUE, code_in
+from clussvc.model.resources.data.local_writes import LOCAL_WRITES
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.starts import StartRecord
@@ -60,6 +61,8 @@ class Resource:
     """None lets the owner choose the backoff; see :mod:`clussvc.groups.resources.restart_policy`."""
     pending_timeout_ms: int = 180_000
     required_mounts: tuple[str, ...] = ()
+    local_directories: tuple[str, ...] = ()
+    """The directories whose files may stay behind when the group moves."""
     fencing_required: str = "auto"
     disk_protection: str = ""
     """What it last reported about its present disks; see :mod:`clussvc.model.resources.data.disk_protection`."""
@@ -118,7 +121,7 @@ class Resource:
         """The distinct texts of the resource's warnings; none while it is offline."""
         if not self.warnings or self.state is ResourceState.OFFLINE:
             return ()
-        hidden = (IGNORED_FAILURE, RESTART_PENDING_KEY, FAILED_ATTEMPT, RELOAD_DUE)
+        hidden = (IGNORED_FAILURE, RESTART_PENDING_KEY, FAILED_ATTEMPT, RELOAD_DUE, LOCAL_WRITES)
         return tuple(dict.fromkeys(text for key, text in self.warnings.items() if code_in(key) not in hidden))
 
     @property

@@ -20,6 +20,7 @@ from clussvc.model.properties.constants import (
     QUARANTINE_THRESHOLD_MAX,
 )
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.local_writes import LOCAL_WRITES_LEVEL
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.user_input.units import DWORD_MAX, PLAIN, Quantity
 
@@ -635,6 +636,16 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         label="Wait for fencing",
         doc="1: its group fails over only after a silent owner was fenced. 0: accept that a resumed machine damages its"
         " data. auto: 1 for a shared disk that no reservation or lock protects.",
+    ),
+    PropertyDef(
+        name="LocalDirectories",
+        kind="M",
+        attribute="local_directories",
+        default=(),
+        form="paths",
+        level=LOCAL_WRITES_LEVEL,
+        label="Accepted local directories",
+        doc="Directories whose files may stay behind when the group moves. Writes to them are not a problem.",
     ),
     _SECRETS,
 )

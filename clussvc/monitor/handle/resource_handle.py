@@ -359,6 +359,10 @@ class ResourceHandle:
         """Record processes that belong to the resource although they were not started through the handle."""
         self._processes.adopt(pids)
 
+    def living_pids(self) -> Iterable[int]:
+        """Return the pids of all processes of the resource."""
+        return self._processes.living_pids()
+
     def tracked(self) -> set[int]:
         """Return the pids that only this handle may reap."""
         return self._processes.tracked()

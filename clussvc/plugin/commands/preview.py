@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.model.properties.common import in_difference
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.output import differences, impact
+from clussvc.plugin.commands.output.layout import cell
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 
@@ -87,6 +88,7 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
             ("What would happen:", data["steps"]),
             ("Groups that would move:", moves),
             expected_outages(data),
+            data_locations("Data:", data),
             ("Instances of parallel groups:", data.get("remaining", [])),
             ("Groups that would not run on any node:", stops),
             ("Groups that no node could take:", data["blocked"]),
@@ -101,6 +103,15 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
 def expected_outages(data: Mapping[str, Any]) -> tuple[str, list[str]]:
     """Return the titled list of a simulation's outages."""
     return "Expected outages:", [outage["text"] for outage in data["outages"] if not outage["obstacle"]]
+
+
+def data_locations(title: str, answer: Mapping[str, Any], *, of_group: str = "") -> tuple[str, list[str]]:
+    """Return the titled list of an answer's data locations. Those of other groups begin with the name of theirs."""
+    lines = [
+        location["text"] if location["group"] == of_group else f"{location['group']}: {location['text']}"
+        for location in answer.get("data", ())
+    ]
+    return title, [*map(cell, lines)]
 
 
 def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:

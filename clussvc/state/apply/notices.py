@@ -23,6 +23,7 @@ from clussvc.model.resources.conditions import (
 )
 from clussvc.model.resources.data.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
+from clussvc.model.resources.data.local_writes import LOCAL_WRITES, LOCAL_WRITES_LEVEL
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
@@ -55,6 +56,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     records: tuple[Record, ...] = ()
     has_events = code_in(update.key) != FAILED_ATTEMPT
     has_events = has_events and (code_in(update.key) != RELOAD_DUE or config.level < RELOAD_DUE_LEVEL)
+    has_events = has_events and (update.key != LOCAL_WRITES or config.level < LOCAL_WRITES_LEVEL)
     if has_events and update.text and update.key not in resource.warnings:
         message = events.WarningRaised(resource=resource.name, instance_of=parent, node=node, notice=update.text)
         records = _record("resource.warning", message, update.text, Severity.WARNING)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 
 from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
@@ -12,13 +12,13 @@ from clussvc.state.paths.implied import holders_of, mounts_among
 from clussvc.state.paths.known_paths import NamedPath, named_paths
 from clussvc.state.resources.known_types import is_disk
 
-_latest: tuple[object, Mapping[ResourceId, NamedPath]] = (None, {})
+_latest: tuple[object, Mapping[ResourceId, NamedPath], Set[str]] = (None, {}, frozenset())
 """The mount points in the latest table of resources. Thousands of resources may start in a row."""
 
 
 def foreign_mounts(config: Config, resource: Resource) -> set[str]:
     """Return the mount points of other groups' disks that hold a path of the resource."""
-    mounts = _all_mounts(config)
+    mounts = all_mounts(config)
     points = set()
     for named in named_paths(config, resource) if mounts else ():
         disks = holders_of(resource, named, mounts)
@@ -28,9 +28,19 @@ def foreign_mounts(config: Config, resource: Resource) -> set[str]:
     return points - {own.path} if own else points
 
 
-def _all_mounts(config: Config) -> Mapping[ResourceId, NamedPath]:
+def all_mounts(config: Config) -> Mapping[ResourceId, NamedPath]:
+    """Return the mount points of all resources that have one."""
+    return _mounts_and_points(config)[0]
+
+
+def all_mount_points(config: Config) -> Set[str]:
+    """Return the paths of :func:`all_mounts`."""
+    return _mounts_and_points(config)[1]
+
+
+def _mounts_and_points(config: Config) -> tuple[Mapping[ResourceId, NamedPath], Set[str]]:
     global _latest
-    resources, mounts = _latest
+    resources, mounts, points = _latest
     if resources is not config.resources:
         examples = index_of(config.resources).types
         disk_types = {name for name, example in examples.items() if is_disk(config, config.resources[example])}
@@ -40,5 +50,6 @@ def _all_mounts(config: Config) -> Mapping[ResourceId, NamedPath]:
             if other.type in disk_types or "Agent" in other.private or "ServiceName" in other.private
         ]
         mounts = mounts_among(config, candidates)
-        _latest = (config.resources, mounts)
-    return mounts
+        points = {mount.path for mount in mounts.values()}
+        _latest = (config.resources, mounts, points)
+    return mounts, points

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -38,6 +38,13 @@ class NamedPath:
 def is_inside(path: str, directory: str) -> bool:
     """Return whether a path is strictly below a directory. The root directory contains nothing in this sense."""
     return path.startswith(f"{directory}/")
+
+
+def is_within(path: str, directories: Container[str]) -> bool:
+    """Return whether a normalised path is one of the directories, or below one."""
+    while path and path not in directories:
+        path = path.rpartition("/")[0]
+    return bool(path) or "/" in directories
 
 
 def mount_of(config: Config, resource: Resource) -> NamedPath | None:

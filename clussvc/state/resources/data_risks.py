@@ -17,7 +17,8 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.conditions import code_in
+from clussvc.model.resources.claims import normal_path
+from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES, STOP_LOSES_DATA
 from clussvc.model.states import MoveCause
 from clussvc.state.resources.known_types import type_of
@@ -38,6 +39,11 @@ def stop_risks(resource: Resource) -> dict[str, str]:
     return {key: text for key, text in resource.warnings.items() if code_in(key) == STOP_LOSES_DATA}
 
 
+def durability_risks(resource: Resource) -> list[str]:
+    """Return the warnings about settings with which a crash can lose acknowledged writes."""
+    return [text for key, text in resource.warnings.items() if code_in(key) == DURABILITY]
+
+
 def recorded_losses(resource: Resource) -> dict[str, str]:
     """Return the warnings about lost data that no administrator has cleared yet, by key."""
     return {key: text for key, text in resource.warnings.items() if code_in(key) == DATA_LOST}
@@ -46,6 +52,12 @@ def recorded_losses(resource: Resource) -> dict[str, str]:
 def has_file_copies(config: Config, resource: Resource) -> bool:
     """Return whether the resource itself copies files to other nodes: it has a synchronous set, but no replicas."""
     return bool(resource.in_step) and not type_of(config, resource).leads
+
+
+def copied_folder(config: Config, resource: Resource) -> str:
+    """Return the directory that the resource copies to other nodes, or an empty string."""
+    folder = str(resource.effective_private.get("Folder", "")) if has_file_copies(config, resource) else ""
+    return normal_path(folder) if folder.startswith("/") else ""
 
 
 def copy_status(resource: Resource, node: str) -> str:

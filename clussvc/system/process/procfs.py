@@ -148,8 +148,13 @@ def run_delay_s(pid: int) -> float:
 
 def machine_up_ms() -> int:
     """Return the time since process 1 started, which is also correct in a container."""
+    return round(1000 * (age_s(1) or boottime_s()))
+
+
+def age_s(pid: int) -> float:
+    """Return the time since a process started; 0 if that is unknown."""
     try:
-        ticks = int(stat_fields(1)[19])
-    except OSError:
-        ticks = 0
-    return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))
+        ticks = int(stat_fields(pid)[19])
+    except OSError, IndexError:
+        return 0.0
+    return boottime_s() - ticks / os.sysconf("SC_CLK_TCK")

@@ -11,8 +11,9 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import argument, flag, option, query
 from clussvc.plugin.commands.kinds import NODE, TEXT, Amount, Word
+from clussvc.plugin.commands.output.layout import cell
 from clussvc.plugin.commands.output.screen import Screen
-from clussvc.plugin.commands.preview import describe_consequences, expected_outages, paragraphs
+from clussvc.plugin.commands.preview import data_locations, describe_consequences, expected_outages, paragraphs
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli.commands import common
 
@@ -68,7 +69,10 @@ def explain(session: Session, name: str, problems: Sequence[str] = (), *, with_o
     owner = data["owner"] if with_owner else ""
     first = [line for line in (owner, data["because"], data["next"]) if line and line not in problems]
     outage = ("Expected outage:", [data["outage"]["text"]] if data.get("outage") else [])
-    parts = [("", list(problems)), ("", first), outage, candidates, ("Policies:", data["policies"])]
+    description = ("", [cell(f"Description: {data['description']}")] if data.get("description") else [])
+    locations = data_locations("Data:", data, of_group=data["group"])
+    policies = ("Policies:", data["policies"])
+    parts = [("", list(problems)), ("", first), description, outage, locations, candidates, policies]
     return Screen(
         text=paragraphs([], parts).lstrip("\n"),
         data={**data, **({"trouble": problems} if problems else {})},
@@ -116,15 +120,12 @@ def simulate(session: Session, event: Sequence[str]) -> Screen:
 def _any(session: Session, kind: str) -> Screen:
     """Show whether the cluster tolerates the failure of any one node, network or site."""
     data = session.call(api.cluster.any_may_fail(kind))
+    effects = [expected_outages(data), data_locations("Data that a crash may lose:", data)]
     if data["safe"]:
         text = f"The cluster tolerates the failure of any one {kind}: everything would be online again on the others."
-        return Screen(text=paragraphs([text, *data.get("unchecked", ())], [expected_outages(data)]), data=data)
-    return Screen(
-        text=paragraphs(
-            [f"The cluster does not tolerate every {kind} failure:"], [("", data["because"]), expected_outages(data)]
-        ),
-        data=data,
-    )
+        return Screen(text=paragraphs([text, *data.get("unchecked", ())], effects), data=data)
+    text = f"The cluster does not tolerate every {kind} failure:"
+    return Screen(text=paragraphs([text], [("", data["because"]), *effects]), data=data)
 
 
 def describe_simulation(data: Mapping[str, Any]) -> str:

@@ -54,6 +54,7 @@ def history(session: Session, group: str, revision: int | None) -> Screen:
     rows = session.call(api.deployment.history(group))
     if revision is not None:
         return _revision_screen(session, group, rows, revision)
+    has_reasons = any(row["reason"] for row in rows)
     cells = [
         (
             f"{row['revision']}{' (current)' if row['current'] else ''}",
@@ -61,10 +62,12 @@ def history(session: Session, group: str, revision: int | None) -> Screen:
             render.utc(row["at_ms"])[:19] if row["operation"] else "",
             row["author"],
             _summary(row),
+            *([row["reason"]] if has_reasons else []),
         )
         for row in rows
     ]
-    lines = layout.table(("REVISION", "OUTCOME", "TIME (UTC)", "BY", "CHANGES"), cells, session.paint)
+    header = ("REVISION", "OUTCOME", "TIME (UTC)", "BY", "CHANGES", *(["REASON"] if has_reasons else []))
+    lines = layout.table(header, cells, session.paint)
     return Screen(text="\n".join(lines) if rows else f"Group '{group}' has no revisions.", data=rows)
 
 

@@ -118,9 +118,14 @@ def show(session: Session, resource: str) -> Screen:
     (row,) = status(session, resource, None, notes_failures=False).data
     providers = [provider["name"] for provider in session.call(api.resource.dependencies(resource))]
     possible_owners = session.call(api.resource.owners(resource))
-    private = [one for one in properties.Properties(session, "resource", resource).rows() if one["private"]]
+    settings = properties.Properties(session, "resource", resource).rows()
+    private = [one for one in settings if one["private"]]
+    description = next(
+        (one["value"] for one in settings if (one["name"], one["private"]) == ("Description", False)), ""
+    )
     facts = [
         ("Resource", row["name"]),
+        ("Description", description),
         ("State", row["state"]),
         ("Enabled", "no" if row.get("disabled") else ""),
         ("Node", row["node"] or [instance["node"] for instance in row["instances"]]),
@@ -142,6 +147,8 @@ def show(session: Session, resource: str) -> Screen:
             *(f"  {layout.text(one['name'])}={layout.text(_summary(one))}" for one in private),
         ]
     data = {**row, "depends_on": providers, "possible_owners": possible_owners, "private": private}
+    if description:
+        data["description"] = description
     return Screen(text="\n".join(lines), data=data)
 
 

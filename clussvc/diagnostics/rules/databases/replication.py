@@ -136,11 +136,15 @@ def replications(config: Config, figures: ClusterFigures = NO_FIGURES) -> list[R
     """Return all replicated services."""
     used = index_of(config.resources).types
     promoting = {each.name for each in config.types.values() if each.declaration.leads and each.name in used}
-    found = []
-    for primary in (each for each in config.resources.values() if each.type in promoting) if promoting else ():
-        if instances := replicas_of(config, primary):
-            found.append(_service(config, primary, instances, figures))
-    return found
+    primaries = (resource for resource in config.resources.values() if resource.type in promoting) if promoting else ()
+    services = (replication_of(config, primary, figures) for primary in primaries)
+    return [service for service in services if service is not None]
+
+
+def replication_of(config: Config, primary: Resource, figures: ClusterFigures = NO_FIGURES) -> Replication | None:
+    """Return the service of a primary resource, or None if it has no replicas."""
+    instances = replicas_of(config, primary)
+    return _service(config, primary, instances, figures) if instances else None
 
 
 def reporting_nodes(config: Config, group: Group | None = None) -> list[Node]:

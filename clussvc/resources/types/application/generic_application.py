@@ -19,6 +19,7 @@ from clussvc.plugin.types.base import Finished, Process, Resource, ResourceType,
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
+from clussvc.resources.types.application.data_directories import program_files
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
@@ -28,6 +29,7 @@ from clussvc.resources.types.application.user_properties import USER_PROPERTIES
 from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
 from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.process.written_files import ProgramFiles
 
 FAILOVER_GRACE_MS: Final = 10_000
 """Grace period of a stop that follows a failure. A planned stop has StopTimeout, or else the pending timeout."""
@@ -132,6 +134,10 @@ class GenericApplication(ResourceType):
     def start_proves_readiness(self) -> bool:
         """Return whether the start has waited for a check."""
         return any(self.resource.properties.get(name) for name in (READINESS_CHECK, LIVENESS_CHECK))
+
+    def program_files(self) -> ProgramFiles:
+        """Return the directories and files that the settings name."""
+        return program_files(values_of(self.resource), self._argv())
 
     def reload_program(self) -> None:
         """Write the files and send the reload signal."""

@@ -50,6 +50,7 @@ from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.files import write_atomically
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.process.run_as import LIMITS
+from clussvc.system.process.written_files import ProgramFiles
 from clussvc.system.storage.mounts import mounts
 from clussvc.system.storage.unmounting import unmount
 
@@ -262,6 +263,11 @@ class Container(ServerType):
         """Return whether the start has waited for a check or a port."""
         has_check = any(self.text(name) for name in (READINESS_CHECK, LIVENESS_CHECK, "HealthCommand"))
         return has_check or bool(self.number("Port"))
+
+    def program_files(self) -> ProgramFiles:
+        """Return the writable volumes that are directories of the node."""
+        local = (volume for volume in self._volumes() if volume.is_writable and not volume.on_disk)
+        return ProgramFiles(directories=[str(volume.source) for volume in local])
 
     def reload_program(self) -> None:
         """Write the files and send the reload signal."""

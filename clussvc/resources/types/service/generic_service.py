@@ -38,6 +38,7 @@ from clussvc.state.hooks.views import Change, NodeView, ResourceView
 from clussvc.state.resources.value_rules import check_service
 from clussvc.system.cancellation import raise_if_aborted
 from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.written_files import STATE_DIRECTORIES, ProgramFiles
 
 KILL_TIMEOUT_MS: Final = 3_000
 """Timeout for killing the service. The monitor retries, and gives up shortly afterwards."""
@@ -218,6 +219,11 @@ class GenericService(ResourceType):
     def start_proves_readiness(self) -> bool:
         """Return False for a unit that systemd reports as started as soon as its process exists."""
         return self._unit is None or self._unit.reports_readiness
+
+    def program_files(self) -> ProgramFiles:
+        """Return the processes of a unit, and the conventional state directory of the service."""
+        pids = self._unit.pids() if self._unit is not None else None
+        return ProgramFiles(directories=[f"{STATE_DIRECTORIES}/{self._name().removesuffix('.service')}"], pids=pids)
 
     def running_suspension_obstacle(self) -> str:
         """Use the settings that the unit had at its start."""

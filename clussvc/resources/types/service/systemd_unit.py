@@ -387,6 +387,10 @@ class SystemdUnit:
         self._family_before_start = family
         return bool(running)
 
+    def pids(self) -> list[int]:
+        """Return the processes of the started units; none if this machine does not expose them."""
+        return sorted(pid for processes in self._processes or () for pid in members(processes.group))
+
     def looks_alive(self) -> bool:
         """Return whether the processes recorded at the start still run, without querying systemd."""
         if self._processes is None or self.awaits_upgrade or not all(each.are_running() for each in self._processes):

@@ -11,6 +11,7 @@ import {
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
 import { groupActions, instanceActions, resourceActions } from "./actions.js";
+import { dataCard } from "./data.js";
 import { dependenciesCard } from "./dependencies.js";
 import { deployButton } from "./deploy.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
@@ -18,7 +19,9 @@ import { outageCard } from "./outage.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
 import { loadRevisions, revisionOn, revisionsCard } from "./revisions.js";
-import { addressesOf, byNode, nodesOf, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
+import {
+  addressesOf, byNode, descriptionOf, nodesOf, problemsCard, replicationOf, stateBadge, stateBadges,
+} from "./status.js";
 import { tasksAmong, tasksCard } from "./tasks.js";
 
 const MAIN_POLICIES = ["Priority", "AutoFailbackType", "FailoverThreshold", "FailoverPeriod"];
@@ -46,7 +49,7 @@ function resourcesCard(group) {
   const line = (each) => {
     const resource = { ...each, maintenance: inMaintenance(each) };
     return [
-      [resourceLink(each.name), h("div.muted", each.type_name)],
+      [resourceLink(each.name), h("div.muted", each.type_name), descriptionOf(each)],
       stateBadges(resource),
       joined([
         ...each.depends_on.map((name) => h("bdi", name)),
@@ -83,12 +86,14 @@ function drawingCard({ drawing, resources }) {
 function header(group, health) {
   const bar = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
   const actions = [deployButton(), bar];
-  return pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions });
+  const subtitle = group.description && h("bdi", group.description);
+  return pageHeader(group.name, { parent: ["Groups", "#groups"], subtitle, badges: stateBadges(group), actions });
 }
 
 function members(group, replicas, revisions) {
   return [
     resourcesCard(group),
+    dataCard(group),
     instancesCard(group, "Instances", revisions),
     replicas && instancesCard(replicas, ["Replicas (", groupLink(replicas.name), ")"]),
   ];

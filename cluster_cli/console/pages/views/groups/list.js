@@ -8,7 +8,9 @@ import {
 } from "../../widgets/index.js";
 import { groupActions } from "./actions.js";
 import { deployButton } from "./deploy.js";
-import { addressesOf, byNode, marks, nodesOf, replicationOf, stateBadge, stateBadges } from "./status.js";
+import {
+  addressesOf, byNode, descriptionOf, marks, nodesOf, replicationOf, stateBadge, stateBadges,
+} from "./status.js";
 
 const MATRIX_NODES_MAX = 6;
 const WIDE = matchMedia("(min-width: 1000px)");
@@ -33,7 +35,7 @@ function replicas({ instances }) {
 
 function plainTable({ groups, nodes }) {
   const line = (group) => [
-    groupLink(group.name),
+    [groupLink(group.name), descriptionOf(group)],
     stateBadges(group),
     [nodesOf(group), replicas(group)],
     addressesOf(group),

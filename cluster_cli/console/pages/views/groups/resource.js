@@ -10,7 +10,7 @@ import { resourceActions } from "./actions.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
-import { nodesOf, problemsCard, stateBadges } from "./status.js";
+import { descriptionOf, nodesOf, problemsCard, stateBadges } from "./status.js";
 import { taskDetails, tasksAmong } from "./tasks.js";
 
 const MAIN_ACTIONS = ["Start", "Stop", "Restart", "Run a command"];
@@ -27,6 +27,7 @@ function header(resource, group, nowMs) {
       badges: stateBadges(resource),
       actions: actionBar(resource.name, resourceActions(resource, group.name), MAIN_ACTIONS),
     }),
+    descriptionOf(resource),
     problemsCard(problems, problems.length, nowMs),
   ];
 }

@@ -23,6 +23,7 @@ export function marks({ health, maintenance, disabled, restart_pending: restartP
 }
 
 export const stateBadges = (one) => h("span.badges", stateBadge(one.observed, one.health), marks(one));
+export const descriptionOf = ({ description }) => description && h("div.muted", h("bdi", description));
 export const addressesOf = ({ addresses, pending_addresses: pending = [] }) =>
   joined([
     ...addresses.map((each) => h("span.mono", each)),
