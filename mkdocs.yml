@@ -168,6 +168,7 @@ nav:
           - reference/resource-types.md
           - reference/properties.md
           - reference/configuration-file.md
+          - reference/short-forms.md
           - reference/aliases.md
           - reference/pacemaker-import.md
           - reference/glossary.md

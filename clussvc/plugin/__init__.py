@@ -16,6 +16,7 @@ PUBLIC_MODULES: Final = (
     "data_warnings",
     "replication",
     "readers",
+    "databases",
     "takeover",
     "metrics",
     "jobs",

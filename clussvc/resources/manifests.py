@@ -20,6 +20,7 @@ BUILT_IN: Final = (
         types=("PostgreSQL Leader", "PostgreSQL Copy"),
         object="PostgreSQL",
         reports_database=True,
+        database_type="PostgreSQL Database",
     ),
     Manifest(
         word="mariadb",
@@ -27,6 +28,7 @@ BUILT_IN: Final = (
         help="Adopt, back up and restore replicated MariaDB.",
         types=("MariaDB Primary", "MariaDB Reader", "MariaDB Replica"),
         object="MariaDB",
+        database_type="MariaDB Database",
     ),
     Manifest(
         word="mirror",
@@ -67,5 +69,11 @@ BUILT_IN: Final = (
 
 _TEMPLATES: Final = os.path.join(os.path.dirname(__file__), "templates")
 
-PACKAGES: Final = Packages(BUILT_IN, api_version=API_VERSION, templates=_TEMPLATES)
+_SHORT_FORMS: Final = (
+    "clussvc.plugin.short_forms.template",
+    "clussvc.plugin.short_forms.databases",
+)
+"""In the order of their expansion: the others add to what a template has created."""
+
+PACKAGES: Final = Packages(BUILT_IN, api_version=API_VERSION, templates=_TEMPLATES, short_forms=_SHORT_FORMS)
 """The packages of this installation."""

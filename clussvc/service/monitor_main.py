@@ -55,6 +55,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--release-budget", type=int, default=0, help="initial time limit for terminating everything, in ms"
     )
+    parser.add_argument("--admin-socket", help="the service's socket, for types that run jobs")
     parser.add_argument("--key-file", type=Path, help="file with the cluster's secret key")
     return parser
 
@@ -62,6 +63,8 @@ def _parser() -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a monitor until its service is gone. Returns 0 if nothing was left running, and 3 otherwise."""
     options = _parser().parse_args(arguments)
+    if options.admin_socket:
+        os.environ["CLUSSVC_SOCKET"] = options.admin_socket
     service = ParentService()
     reset_priority()
     faulthandler.enable(file=os.dup(2), all_threads=True)  # Descriptor 2 becomes a pipe.

@@ -52,7 +52,7 @@ _COMPOSE_FILE: Final = (
     "Container or Generic Application, under 'groups: NAME: Resources:'; see the guide 'Settings of your own program' "
     "(how-to/applications)"
 )
-_KEYWORDS: Final = (
+KEYWORDS: Final = (
     *(ENABLED, *REFERENCE_PROPERTIES),
     *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
     *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
@@ -88,7 +88,7 @@ def checked(document: Plain) -> Plain:
                 f"the section {section!r} must list objects, one per line, each name followed by a colon", section
             )
         if section == CLUSTER:
-            found[section] = _with_canonical_keys(objects or {}, _KEYWORDS)
+            found[section] = _with_canonical_keys(objects or {}, KEYWORDS)
         else:
             found[section] = {name: _checked_object((section, name), entry) for name, entry in (objects or {}).items()}
     for name, group in found.get("groups", {}).items():
@@ -101,7 +101,7 @@ def checked(document: Plain) -> Plain:
 
 def _checked_object(keys: tuple[str, ...], entry: Any) -> Plain:
     check_object(keys, entry)
-    return _with_canonical_keys(entry or {}, _KEYWORDS)
+    return _with_canonical_keys(entry or {}, KEYWORDS)
 
 
 def _with_canonical_keys(entry: Plain, keywords: Iterable[str]) -> Plain:

@@ -250,7 +250,7 @@ class _Planner:
             raise BadDocument(
                 f"{nested} of group {name!r} has nested entries where names of groups are expected", name, nested
             )
-        return present, {**present, **{key: _listed(entry[key], self._is_group) for key in given}}
+        return present, {**present, **{key: listed(entry[key], self._is_group) for key in given}}
 
     def _is_group(self, name: str) -> bool:
         return self._config.group_named(name) is not None or name in self._document["groups"]
@@ -281,7 +281,7 @@ class _Planner:
             resource = self._config.resource_named(name)
             blank = Resource(id=ResourceId(name.casefold()), name=name, type="", group=GroupId(""))
             present = [self._config.resources[each].name for each in (resource or blank).depends_on]
-            needed = _listed(entry.get(DEPENDENCIES, present), self._is_resource)
+            needed = listed(entry.get(DEPENDENCIES, present), self._is_resource)
             enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)))
             certain = () if entry.get(ALTERNATIVES, (resource or blank).alternatives) else needed
             planned.append(
@@ -318,7 +318,7 @@ class _Planner:
             return
         resource = self._config.resource_named(name)
         present = [] if resource is None else [self._config.resources[each].name for each in resource.depends_on]
-        wanted = _listed(entry[DEPENDENCIES], self._is_resource)
+        wanted = listed(entry[DEPENDENCIES], self._is_resource)
         more, less = (wanted, present) if adding else (present, wanted)
         known = {each.casefold() for each in less}
         change = api.resource.add_dependency if adding else api.resource.remove_dependency
@@ -375,7 +375,7 @@ class _Planner:
             yield from self._values(object_, (name,), item or blank, {WISH: entry[WISH]}, whole=False)
 
     def _nodes(self, kind: str, owner: str, entry: object) -> tuple[NodeId, ...]:
-        found = [(name, self._config.node_named(name)) for name in _listed(entry)]
+        found = [(name, self._config.node_named(name)) for name in listed(entry)]
         for name, node in found:
             if node is None:
                 known = ", ".join(each.name for each in self._config.nodes.values())
@@ -543,7 +543,7 @@ def _texts(entry: object) -> list[str]:
     return [str(each) for each in entry] if isinstance(entry, (list, tuple)) else [str(entry)]
 
 
-def _listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> list[str]:
+def listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> list[str]:
     """Parse a list that may also be written as one comma-separated line, unless that line is the name of one item."""
     if isinstance(entry, str) and "," in entry and not is_item(entry):
         return [each.strip() for each in entry.split(",") if each.strip()]
@@ -570,7 +570,7 @@ def _checkpoint_changes(name: str, entry: Plain, former: Mapping[str, Any]) -> I
     data.
     """
     present = {key: _texts(former.get(key, ())) for key in (FILES, KEYS) if key in entry}
-    wanted = {key: [*map(normalize_path, _listed(entry[key], paths.__contains__))] for key, paths in present.items()}
+    wanted = {key: [*map(normalize_path, listed(entry[key], paths.__contains__))] for key, paths in present.items()}
     kept = {path for paths in wanted.values() for path in paths}
     for key, paths in wanted.items():
         for change, some in (

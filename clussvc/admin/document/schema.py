@@ -6,11 +6,13 @@ in names, and checks much that a schema cannot express.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from clussvc.admin.document import layout
 from clussvc.admin.document.defaults import OMITTED
 from clussvc.admin.document.layout import Plain
+from clussvc.admin.document.short_forms import ShortForm
 from clussvc.admin.values import DESIRED_STATES
 from clussvc.api.support.arguments import AMOUNTS
 from clussvc.model.aliases import aliases_of
@@ -60,7 +62,7 @@ KEYWORD_DOCS: Final = {
 """The descriptions of the sections, and of the keys that are not common properties."""
 
 
-def schema_of(config: Config) -> Plain:
+def schema_of(config: Config, short_forms: Sequence[ShortForm] = ()) -> Plain:
     """Return the schema for the resource types and the functional level of a cluster."""
     types = list(filter(None, (find_type(config, name) for name in type_names(config))))
     type_choices = [name for info in types for name in _names(info)]
@@ -79,6 +81,7 @@ def schema_of(config: Config) -> Plain:
     resource = entry("resource", {layout.TYPE: {"enum": type_choices}, **links, **any_parameters})
     resource["allOf"] = [_parameters_of(info) for info in types]
     group = entry("group", {object_values.PREFERRED_OWNERS: _LIST, layout.RESOURCES: _mapping({}, others=resource)})
+    group["properties"] |= {form.key: form.schema | {"description": form.doc} for form in short_forms}
     sections = {
         OMITTED: {"enum": ["default", "unchanged"]},
         layout.CLUSTER: entry("cluster", {}),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -17,6 +17,7 @@ from clussvc.admin.document.desired_states import with_inherited_states
 from clussvc.admin.document.notes import document_notes
 from clussvc.admin.document.primary_address import correct_primary_addresses
 from clussvc.admin.document.schema import schema_of
+from clussvc.admin.document.short_forms import expand, short_forms_of
 from clussvc.admin.guard import assess_change
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
@@ -66,6 +67,9 @@ _CHANGED: Final = Report(
 class ConfigurationHandler(Handler):
     """The configuration as a whole."""
 
+    _generated: Sequence[str] = ()
+    """The random texts in the changes that were computed last."""
+
     @answers(api.configuration.export)
     def export(self, defaults: bool = True, aliases: bool = False) -> Plain:
         document = document_of(self.config)
@@ -74,7 +78,7 @@ class ConfigurationHandler(Handler):
 
     @answers(api.configuration.schema)
     def schema(self) -> Plain:
-        return schema_of(self.config)
+        return schema_of(self.config, short_forms_of(self.access.packages()))
 
     @answers(api.configuration.suppose)
     def suppose(self, changes: list[Change]) -> Preview:
@@ -120,7 +124,7 @@ class ConfigurationHandler(Handler):
         now, waiting = _split(self.config, changes)
         plan: Difference = {
             "changed": bool(changes),
-            "digest": _digest(changes),
+            "digest": _digest(changes, previewer._generated),
             "steps": len([*steps_of(now), *steps_of(waiting)]),
         }
         if brief:
@@ -177,7 +181,7 @@ class ConfigurationHandler(Handler):
             # Compare inside ``build``: if an earlier attempt of this request has just changed the configuration,
             # ``execute`` then returns that attempt's outcome instead of a refusal.
             changes = compare()
-            if _digest(changes) != digest:
+            if _digest(changes, self._generated) != digest:
                 raise Refused(_CHANGED)
             now, waiting = _split(self.config, changes)
             dry_run = DryRun(self.access, restoring=restores)
@@ -236,16 +240,12 @@ class ConfigurationHandler(Handler):
 
     def _changes(self, document: Plain, *, prune: bool, cursor: int | None) -> tuple[list[Change], list[str]]:
         """Return the necessary changes, and notes about them."""
+        self._generated = ()
         try:
             if cursor is None and restoring.IDENTIFIERS in document:
                 return self._changes_to_backup(document, prune=prune)
             if cursor is None:
-                document = with_inherited_states(self.config, with_defaults(document, self.config), prune=prune)
-                groups = document.get("groups", {})
-                notes = correct_primary_addresses(self.config, groups)
-                initial = partial(initial_properties, self.access, self.config)
-                changes = changes_to(self.config, document, prune=prune, initial=initial)
-                return changes, [*notes, *document_notes(self.config, groups)][:20]
+                return self._changes_to_file(document, prune=prune)
             return self._changes_to_event(cursor)
         except BadDocument as problem:
             raise BadArgument(
@@ -258,6 +258,19 @@ class ConfigurationHandler(Handler):
                 problem=problem,
                 remedy="Apply a file that was exported at that time (cluster config apply FILE)",
             ) from problem
+
+    def _changes_to_file(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
+        config = self.config
+        draft = expand(self, config, with_defaults(document, config))
+        self._generated = draft.generated
+        document = with_inherited_states(config, draft.document, prune=prune)
+        groups = document.get("groups", {})
+        notes = correct_primary_addresses(config, groups)
+        changes = changes_to(config, document, prune=prune, initial=partial(initial_properties, self.access, config))
+        # A later step would find a part of what a short form creates, and take it for the whole.
+        if draft.created and len([*steps_of(_split(config, changes)[0])]) > 1:
+            raise BadDocument("it needs several steps; first apply the new templates and volumes in a smaller file")
+        return changes, [*draft.notes, *notes, *document_notes(config, groups)][:20]
 
     def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
         named = [*restoring.renames_to_backup(self.config, document)]
@@ -293,6 +306,7 @@ class ConfigurationHandler(Handler):
 
     def _changes_to_undo(self, cursor: int, *, resume: bool) -> tuple[list[Change], list[str], list[HistoryEntry]]:
         """Return the changes that undo an event's change, notes about them, and the events of that change."""
+        self._generated = ()
         now = self.config
         first = cursor - cursor % RECORDS_PER_ENTRY_MAX
         since = [each for each in self._changes_since(first - 1, now.changes)[0] if each.record.number <= now.changes]
@@ -397,5 +411,11 @@ def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Ch
     return now, waiting
 
 
-def _digest(changes: list[Change]) -> str:
-    return json_steps.digest(plain(changes))
+def _digest(changes: list[Change], generated: Sequence[str]) -> str:
+    """Return the digest of the changes without their random texts, which each comparison draws anew."""
+    if not generated:
+        return json_steps.digest(plain(changes))
+    text = "".join(piece.decode() for piece in json_steps.pieces(plain(changes), sort_keys=True))
+    for random_text in generated:
+        text = text.replace(random_text, "")
+    return json_steps.digest(text)

@@ -32,8 +32,12 @@ _KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int, "
 class Packages:
     """The packages of this release and the installed ones. The service and the front ends pass it down."""
 
-    def __init__(self, built_in: Sequence[Manifest], *, api_version: int, templates: str = "") -> None:
+    def __init__(
+        self, built_in: Sequence[Manifest], *, api_version: int, templates: str = "", short_forms: Sequence[str] = ()
+    ) -> None:
         """``api_version`` is that of the plug-in interface."""
+        self.short_forms = tuple(short_forms)
+        """The modules that declare a short form of a file; see :mod:`clussvc.admin.document.short_forms`."""
         self.built_in = tuple(built_in)
         self._templates = templates
         self._api_version = api_version

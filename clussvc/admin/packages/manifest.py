@@ -24,6 +24,8 @@ class Manifest(NamedTuple):
     """Whether its module ``report`` fills the key ``database`` of a group's status. Only a built-in package can."""
     read_only_jobs: tuple[str, ...] | None = None
     """The jobs that change nothing; see :func:`clussvc.api.engine.jobs.only_reads`."""
+    database_type: str = ""
+    """The type that stands for an application's database on its server. Only a built-in package has one."""
 
     @property
     def is_built_in(self) -> bool:

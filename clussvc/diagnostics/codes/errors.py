@@ -565,6 +565,7 @@ DATA: Final = {
     ),
     "bad-disk": "The disk cannot be a part of the mirror, for example because it is too small or has other data.",
     "bad-output": "A program of PostgreSQL printed something unexpected. Check its installation and version.",
+    "bad-placeholder": "A placeholder such as $(shop.host) names no database or field, or would show a password.",
     "bad-target target-not-reached": (
         "The backups and the archive cannot reach the restore's target. Choose another target."
     ),
@@ -580,6 +581,8 @@ DATA: Final = {
     "data-outdated": (
         "The node's data may lack commits. Start a node with current data, or force the promotion and accept the loss."
     ),
+    "database-exists": "The database or the role exists, and the cluster has not created it for this group.",
+    "database-in-use": "Two resources name the same database or role, with different passwords.",
     "disk-stalled": "A write to the database's disk has not completed for a long time. Check the disk.",
     "disks-differ": (
         "A verification has found differences between the mirror's disks. Run 'cluster mirror verify GROUP --repair'."
@@ -588,6 +591,7 @@ DATA: Final = {
     "is-owner": "The mirrored disk is mounted on that node. Move its group first.",
     "leader-refuses": "The replica cannot query the primary. Check the access rules, the password and the MTU.",
     "locked-out": "The database server refuses the cluster's own login. Check its access rules and roles.",
+    "login-refused": "The role of an application cannot log in to its database. The message has the cause.",
     "mirror-not-found": "There is no such mirrored disk.",
     "no-answer unreachable": "The server does not answer, or its socket is gone.",
     "no-backups": "The database has no backups, or none are configured.",

@@ -6,6 +6,9 @@ from typing import Final
 
 ENVIRONMENT: Final = "Environment"
 SECRET_ENVIRONMENT: Final = "SecretEnvironment"  # noqa: S105
+DATABASES: Final = "Databases"
+"""The resources of the databases whose connections the program gets."""
+DATABASES_LEVEL: Final = 5
 RELOAD_SIGNAL: Final = "ReloadSignal"
 RELOAD_REQUEST: Final = "ReloadRequest"
 """A counter. Each change makes the running instances reload."""

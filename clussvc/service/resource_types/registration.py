@@ -116,7 +116,7 @@ class TypeRegistrar:
         for info in installed:
             known = config.types.get(info.name.casefold())
             is_new = _is_update(known.declaration, info) if known else not info.package
-            is_new = is_new and version_conflict(config, info) is None
+            is_new = is_new and version_conflict(config, info) is None and _is_usable(info, level)
             refusal = self._execute(RegisterType(declaration=info)) if is_new else None
             if refusal is not None and refusal.code != "type-refused":
                 return False
@@ -128,6 +128,11 @@ class TypeRegistrar:
             self._recheck_s = time.monotonic() + RECHECK_S
         own = config.nodes[self._node]
         return (report.types, report.faults) == (own.lacking, own.type_faults) or self._execute(report) is None
+
+
+def _is_usable(info: TypeDeclaration, level: int) -> bool:
+    """Return False for a type that needs a higher level. Nodes of the previous release would report it as missing."""
+    return not any(known.required and known.level > level for known in info.private)
 
 
 def _is_update(registered: TypeDeclaration, info: TypeDeclaration) -> bool:

@@ -80,6 +80,7 @@ class Monitors:
                 *(sys.executable, "-m", "clussvc.service.monitor_main"),
                 *("--parallel-starts", str(file.parallel_starts)),
                 *("--key-file", str(file.keys / "heartbeat.key")),
+                *("--admin-socket", str(file.socket)),
                 *("--release-budget", str(self._timing().release_budget_ms)),
                 *(arg for means in file.self_fence for arg in ("--self-fence", means)),
             ),

@@ -382,7 +382,7 @@ OF_REPLICATED_SERVICES = (
     *(f"replica {verb} WEB" for verb in ("status", "durability", "kept", "ca")),
     *("replica test-restore WEB --node NODE1", "replica setup-restore-tests WEB --schedule never"),
     *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
-    "mariadb adopt WEB --rollback",
+    *("mariadb adopt WEB --rollback", "mariadb client WEB", "postgresql psql WEB"),
     *(f"mariadb {verb} WEB" for verb in ("status", "backup", "backups", "kept")),
     *("mariadb setup-backups WEB --repository /r", "mariadb restore WEB --latest", "mariadb discard WEB label"),
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.document.schema import KEYWORD_DOCS, schema_of
+from clussvc.admin.document.short_forms import short_forms_of
 from clussvc.admin.packages.discovery import directory_of
 from clussvc.model.aliases import ALIASES, display_name
 from clussvc.model.levels import LEVEL_MAX
@@ -101,7 +102,9 @@ def _templates() -> str:
 
 
 def _file_keys() -> str:
-    sections = schema_of(replace(FakeAccess("DOCS").config(), level=LEVEL_MAX))["properties"]
+    forms = short_forms_of(PACKAGES)
+    sections = schema_of(replace(FakeAccess("DOCS").config(), level=LEVEL_MAX), forms)["properties"]
+    docs = KEYWORD_DOCS | {form.key: form.doc for form in forms}
     entries = {name: one.get("additionalProperties") or one for name, one in sections.items() if "properties" in one}
     entries["Resources"] = entries["groups"]["properties"]["Resources"]["additionalProperties"]
     places: dict[str, list[str]] = {}
@@ -109,9 +112,7 @@ def _file_keys() -> str:
         for key in entry["properties"]:
             places.setdefault(key, []).append(name)
     top = [(code(name), one["description"]) for name, one in sections.items()]
-    keys = [
-        (code(key), code(*places[key]), doc.replace("*", "`*`")) for key, doc in KEYWORD_DOCS.items() if key in places
-    ]
+    keys = [(code(key), code(*places[key]), doc.replace("*", "`*`")) for key, doc in docs.items() if key in places]
     return table(("Section", "Contents"), top) + "\n" + table(("Key", "In the entries of", "Contents"), keys)
 
 

@@ -27,6 +27,7 @@ from clussvc.state.references import reference_ids
 from clussvc.state.replication.exclusions import down_nodes, exclusions
 from clussvc.state.replication.strictness import with_strictness
 from clussvc.state.resources.checkpoints import checkpoint_specs
+from clussvc.state.resources.connections import with_connections
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.secret_values import marked_names
 from clussvc.state.sharing.users import users_needed_by
@@ -54,6 +55,7 @@ class SpecBuilder:
         info = find_type(config, resource.type)
         private = {p.name: p.default for p in info.private if p.default is not None} if info else {}
         private = {**with_short_ttl(config, resource, private), **properties_on_node(config, resource, self._node)}
+        private = dict(with_connections(config, resource, private))
         looks_alive_ms = resource.looks_alive_poll_interval_ms
         is_alive_ms = resource.is_alive_poll_interval_ms
         if looks_alive_ms is None:

@@ -1,10 +1,11 @@
-"""The declarations of the hooks."""
+"""The declarations of the hooks, and of the databases that a program shares with them."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from clussvc.model.user_input import program_hooks
+from clussvc.model.user_input.programs import DATABASES, DATABASES_LEVEL
 from clussvc.plugin.types.type_info import PropertyInfo
 
 HOOK_PROPERTIES: Final = (
@@ -37,5 +38,12 @@ HOOK_PROPERTIES: Final = (
         doc=f"Seconds that each of these commands may take. If unset: {program_hooks.TIMEOUT_S}.",
         unit="s",
         level=4,
+    ),
+    PropertyInfo(
+        name=DATABASES,
+        kind="M",
+        doc="The database resources of its group whose variables and placeholders it gets.",
+        refers_to="resource",
+        level=DATABASES_LEVEL,
     ),
 )

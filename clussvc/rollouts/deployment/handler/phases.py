@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc.admin.access import ClusterAccess
@@ -14,6 +15,7 @@ from clussvc.admin.checks.rights.sharing import sharing_refusal
 from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
+from clussvc.admin.document.short_forms import expand
 from clussvc.admin.guard import revealed_secrets
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.many import DryRun, WhatIfRun
@@ -83,6 +85,7 @@ class Phases:
                 comparison.require_room(running, after)
             plans = comparison.plans_of(self._before, running, after, target)
             notes = [
+                *target.notes,
                 *self._rollback_notes(after, target),
                 *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource),
             ]
@@ -178,7 +181,7 @@ class Phases:
                 yield from rollback_notes.kept_secrets_notes(after, group, content, itemize=itemize)
 
     def _target(self) -> Target:
-        return target_of(self._before, self._source, self._plans)
+        return target_of(self._before, self._source, self._plans, partial(expand, self._handler, self._before))
 
     def _running(self, target: Target) -> Config:
         """Return the configuration that the deployment starts from, and to which a revert returns."""

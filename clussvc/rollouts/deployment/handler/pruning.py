@@ -42,6 +42,12 @@ def unlisted_resources(config: Config, groups: Plain) -> list[str]:
     return names
 
 
+def without_replicated(config: Config, names: Collection[str]) -> list[str]:
+    """Return the resources that a revert or a rollback may delete: not those that give access to replicated data."""
+    resources = ((name, config.resource_named(name)) for name in names)
+    return [name for name, resource in resources if resource is None or not type_of(config, resource).leads]
+
+
 def _require_prunable(config: Config, resource: Resource) -> None:
     obstacle = _obstacle(config, resource)
     if obstacle:

@@ -6,7 +6,7 @@ pinned. *Late* changes would affect all instances at once, so they wait until al
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -14,6 +14,7 @@ from clussvc import api
 from clussvc.admin.document import BadDocument, changes_to, checked
 from clussvc.admin.document.defaults import with_defaults
 from clussvc.admin.document.desired_states import with_inherited_states
+from clussvc.admin.document.draft import Draft
 from clussvc.admin.document.layout import ENABLED, PARAMETERS, RESOURCES, WISH, Plain, resource_entries
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.requests import Change
@@ -43,6 +44,7 @@ class Target:
     """The section ``groups`` of a document."""
     deleted: Sequence[str] = ()
     restores: int = 0
+    notes: Sequence[str] = ()
 
     def resources(self, config: Config) -> list[Resource]:
         """Return the existing resources that it lists or deletes."""
@@ -50,10 +52,12 @@ class Target:
         return [resource for resource in map(config.resource_named, names) if resource is not None]
 
 
-def target_of(config: Config, source: Source, plans: Sequence[GroupPlan] = ()) -> Target:
+def target_of(config: Config, source: Source, plans: Sequence[GroupPlan], expand: Callable[[Plain], Draft]) -> Target:
     """Return the target, or with ``plans`` the part of it for those groups. Raises BadDocument or NoSuchRevision."""
-    target = _previous(config, plans) if source.revert else _whole_target(config, source)
+    target = _previous(config, plans) if source.revert else _whole_target(config, source, expand)
     deleted = [name for plan in plans for name in plan.deleted] if plans else target.deleted
+    if source.revert:
+        deleted = pruning.without_replicated(config, deleted)
     pruning.detach(config, target.groups, deleted)
     if not plans:
         return target
@@ -69,11 +73,13 @@ def target_of(config: Config, source: Source, plans: Sequence[GroupPlan] = ()) -
     return Target(groups=groups, deleted=deleted)
 
 
-def _whole_target(config: Config, source: Source) -> Target:
+def _whole_target(config: Config, source: Source, expand: Callable[[Plain], Draft]) -> Target:
+    notes: Sequence[str] = ()
     deleted: Sequence[str] = ()
     restores = 0
     if source.document is not None:
-        groups = _groups_of(config, source.document)
+        draft = expand(with_defaults(source.document, config))
+        groups, notes = _groups_of(config, draft.document), draft.notes
         omissions.add_removals(config, groups)
         if source.prune:
             deleted = pruning.unlisted_resources(config, groups)
@@ -89,14 +95,15 @@ def _whole_target(config: Config, source: Source) -> Target:
         if not source.restore_secrets:
             content = revisions.with_newest_secrets(config, group, revision)
         groups = {group.name: revisions.document_entry(config, group, content)}
-        deleted, restores = revisions.deployed_since(config, group, revision), revision.number
+        deleted = pruning.without_replicated(config, revisions.deployed_since(config, group, revision))
+        restores = revision.number
     else:
         raise BadDocument("it names no group")
-    return Target(groups=_with_desired_states(config, groups), deleted=deleted, restores=restores)
+    return Target(groups=_with_desired_states(config, groups), deleted=deleted, restores=restores, notes=notes)
 
 
 def _groups_of(config: Config, document: Plain) -> Plain:
-    others = checked(with_defaults(document, config))
+    others = checked(document)
     groups: Plain = others.pop("groups", {})
     for section, entries in others.items():
         if changes_to(config, {section: entries}, prune=False):

@@ -27,6 +27,7 @@ from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, has_c
 from clussvc.rollouts.deployment.handler.command_queries import COMMAND, CommandOrder, CommandQuestion, lease_s
 from clussvc.rollouts.deployment.node.records import CommandRecord, Job, prune
 from clussvc.state.instances import resource_instances
+from clussvc.state.resources.connections import with_connections
 from clussvc.state.secret_values import wholly_secret
 from clussvc.state.sharing.users import users_needed_by
 from clussvc.system import codec
@@ -87,7 +88,7 @@ def _ordered_job(config: Config, order: CommandOrder, node: NodeId) -> Job:
 
 def job_of(config: Config, resource: Resource, order: CommandOrder, node: NodeId) -> Job:
     """Return the job for a resource or an instance."""
-    values = resource.effective_private
+    values = with_connections(config, resource, resource.effective_private)
     base = config.resources[resource.instance_of or resource.id]
     secret_names = {name.casefold() for name in wholly_secret(config, replace(base, private=values))}
     spec = ResourceSpec(

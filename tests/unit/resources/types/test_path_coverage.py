@@ -12,6 +12,7 @@ from tests.adapters.resources.types.paths.cases import CASES
 WITHOUT_USER = (
     *("BGP Route", "IP Address", "IPv6 Address", "Leadership", "Mirror Replica", "Mirrored Disk"),
     *("Network Load Balancing", "Network Name", "Node Address", "Physical Disk", "template"),
+    *("MariaDB Database", "PostgreSQL Database"),
 )
 """These run nothing under another account, and let no client write files."""
 EXEMPT = {

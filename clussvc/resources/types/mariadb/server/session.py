@@ -26,6 +26,9 @@ CLIENT_ERRORS: Final = range(2000, 3000)
 CONNECTION_KILLED: Final = 1927
 NOTHING_TO_KILL: Final = (1094, 1957)
 SERVER_FULL: Final = (1040, 1203)
+LOGIN_TIMEOUT_S: Final = 5
+_LOGIN_REFUSALS: Final = (1044, 1045, 1049, 1130, 1698, 4151)
+"""No access to the database, wrong password, no such database, host not allowed, other method, account locked."""
 
 Row = dict[str, Any]
 
@@ -138,6 +141,27 @@ class Session:
         if connection is not None:
             with contextlib.suppress(Exception):
                 connection.close()
+
+
+def login_refusal(host: str, port: int, user: str, password: str, database: str) -> str:
+    """Log in over the network, and return why the server refuses that; empty if it does not. Raises SqlError."""
+    import pymysql
+
+    try:
+        pymysql.connect(
+            host=host,
+            port=port,
+            user=user,
+            password=password.encode(),
+            database=database,
+            connect_timeout=LOGIN_TIMEOUT_S,
+            read_timeout=LOGIN_TIMEOUT_S,
+        ).close()
+    except (pymysql.MySQLError, OSError) as error:
+        if isinstance(error, pymysql.MySQLError) and error.args[0] in _LOGIN_REFUSALS:
+            return str(error.args[-1])
+        raise SqlError(0, str(error)) from error
+    return ""
 
 
 def quoted_name(name: str) -> str:

@@ -4,6 +4,7 @@ import importlib
 
 for _name in (
     "status",
+    "client",
     "durability",
     "slots",
     "reinit",

@@ -38,6 +38,7 @@ Row = tuple[str, ...]
 """One row of a result, as text. NULL is an empty text."""
 
 DEFAULT_TIMEOUT_S: Final = 3.0
+LOGIN_TIMEOUT_S: Final = 5.0
 NO_LIMIT_MS: Final = 2**31
 """Timeout for waits that may take any time, such as the base backup of a large database."""
 SERVER_FULL: Final = "server-full"
@@ -203,20 +204,9 @@ class SqlSession:
                 raise _no_answer(str(error)) from error
 
     def _connect(self, limit_s: float) -> None:
-        from psycopg import pq
-
-        deadline_ms = work_ms() + round(1000 * limit_s)
-        connection = self._connection
-        state: int = pq.PollingStatus.FAILED if connection.status == pq.ConnStatus.BAD else pq.PollingStatus.WRITING
-        while state != pq.PollingStatus.OK:
-            if state == pq.PollingStatus.FAILED:
-                raise self._refusal()
-            try:
-                self._wait(select.POLLIN if state == pq.PollingStatus.READING else select.POLLOUT, deadline_ms)
-            except TimeoutError as error:
-                raise _no_answer(str(error)) from error
-            state = connection.connect_poll()
-        connection.nonblocking = 1
+        if not _finish_connecting(self._connection, limit_s):
+            raise self._refusal()
+        self._connection.nonblocking = 1
 
     def _refusal(self) -> ClusterError:
         """Return the error for a failed connection."""
@@ -263,6 +253,45 @@ class KeptSession:
         if self._session is None or self._session.is_closed:
             self._session = self._connect()
         return self._session
+
+
+def login_refusal(host: str, port: int, user: str, password: str, database: str) -> str:
+    """Log in to a primary over the network, and return why it refuses that; empty if it does not.
+
+    Raises ClusterError: ``no-answer`` if there is no primary that could admit a client, ``program-not-found``.
+    """
+    set_verbosity = _load_driver()
+    from psycopg import pq
+    from psycopg.conninfo import make_conninfo
+
+    login = {"host": host, "port": str(port), "user": user, "password": password, "dbname": database}
+    conninfo = make_conninfo("", application_name="clussvc", target_session_attrs="read-write", **login)
+    connection = pq.PGconn.connect_start(conninfo.encode())
+    try:
+        set_verbosity(connection.pgconn_ptr, _PQERRORS_VERBOSE)
+        if _finish_connecting(connection, LOGIN_TIMEOUT_S):
+            return ""
+        message = _text(connection.error_message)
+    finally:
+        connection.finish()
+    answer = _SERVER_ERROR.search(message)
+    if answer and answer[1].startswith((*_LOGIN_REFUSED, _DATABASE_CLOSED[0])):
+        return answer[2]
+    raise _no_answer(answer[2] if answer else message.rpartition(" failed: ")[2])
+
+
+def _finish_connecting(connection: PGconn, limit_s: float) -> bool:
+    """Return whether a connection that has been started succeeds. Raises ClusterError(``no-answer``)."""
+    from psycopg import pq
+
+    deadline_ms = work_ms() + round(1000 * limit_s)
+    state: int = pq.PollingStatus.FAILED if connection.status == pq.ConnStatus.BAD else pq.PollingStatus.WRITING
+    while state not in (pq.PollingStatus.OK, pq.PollingStatus.FAILED):
+        events = select.POLLIN if state == pq.PollingStatus.READING else select.POLLOUT
+        if not poll_until(connection.socket, events, deadline_ms):
+            raise _no_answer("timed out")
+        state = connection.connect_poll()
+    return state == pq.PollingStatus.OK
 
 
 def _required_peer(socket: GuardedPath, owner: str) -> str:
