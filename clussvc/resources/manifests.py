@@ -71,6 +71,7 @@ _TEMPLATES: Final = os.path.join(os.path.dirname(__file__), "templates")
 
 _SHORT_FORMS: Final = (
     "clussvc.plugin.short_forms.template",
+    f"{__package__}.types.mirror.volume.short_form",
     "clussvc.plugin.short_forms.databases",
 )
 """In the order of their expansion: the others add to what a template has created."""
