@@ -96,7 +96,7 @@ SUBJECTS: Final[dict[str, tuple[Stage, ...]]] = {
             Part("idle-addresses", 60, bulk.idle_addresses, 3),
         ],
     ),
-    "recovery": ([Part("recovery", 360, bulk.recovery, 1)],),
+    "recovery": ([Part("recovery", 540, bulk.recovery, 1)],),
     "filter": (
         [Part("filter-frames", 50, frames.measure, 7)],
         [Part("filter-one-host", 80, farm.one_host, 11, programs=("nginx", "wrk"))],
