@@ -152,6 +152,7 @@ nav:
           - operations/secrets.md
       - Recovery:
           - operations/backup-and-restore.md
+          - operations/application-backups.md
           - operations/restore-tests.md
           - operations/disaster-recovery.md
           - operations/quorum-disk-replacement.md

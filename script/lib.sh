@@ -105,7 +105,7 @@ missing_for_all_tests() {
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
         mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl jq:jq \
         qemu-system-x86_64:qemu-system-x86 chromium-headless-shell:chromium-headless-shell \
-        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server pgbackrest:pgbackrest pgbouncer:pgbouncer \
+        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server restic:restic pgbackrest:pgbackrest pgbouncer:pgbouncer \
         gss-server:krb5-gss-samples age:age zsh:zsh fish:fish shellcheck:shellcheck; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
@@ -124,7 +124,7 @@ missing_for_all_tests() {
 missing_for_postgresql() {
     local each
     [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
-    for each in pgbackrest:pgbackrest pgbouncer:pgbouncer patroni:patroni etcd:etcd-server mkfs.ext4:e2fsprogs \
+    for each in restic:restic pgbackrest:pgbackrest pgbouncer:pgbouncer patroni:patroni etcd:etcd-server mkfs.ext4:e2fsprogs \
         nft:nftables curl:curl haproxy:haproxy; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done

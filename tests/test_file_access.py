@@ -21,7 +21,7 @@ CHECKED = (
     *sorted(
         str(path.relative_to(ROOT)) for path in (ROOT / "clussvc/resources/types").iterdir() if path.name[0] != "_"
     ),
-    *(f"clussvc/plugin/{name}" for name in ("types", "sdk", "replication", "replica_admin")),
+    *(f"clussvc/plugin/{name}" for name in ("types", "sdk", "replication", "replica_admin", "app_backup")),
     *(f"clussvc/plugin/{name}.py" for name in ("jobs", "metrics", "paths", "readers")),
     "clussvc/service/resource_types/probing.py",
     "clussvc/monitor/checkpoints.py",

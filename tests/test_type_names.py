@@ -58,6 +58,7 @@ PROVIDER_KINDS = "clussvc.model.resources.traits"
 """It defines the names under which any address and any disk can be requested. Types of packages can stand for them."""
 
 HOMONYMS = {
+    ("clussvc.plugin.app_backup.commands", "application backup"),  # The words of a command.
     ("clussvc.consensus.devices.stores.objects", "container"),  # Azure's word for a bucket.
     ("clussvc.system.host.distribution", "postgresql"),  # A package, which users' scripts may ask about.
 }

@@ -90,6 +90,8 @@ GROUPS: Final = {
     "replication-degraded no-sync-replica": "Some replicas are not in sync, or none is.",
     "replica-out-of-sync replica-not-streaming": "One replica is not in sync, or receives nothing from the primary.",
     "commits-blocked": "The primary waits for a synchronous replica.",
+    "application-backup-failed": "The last backup of a group's files and databases has failed.",
+    "clients-kept-out": "A deployment has ended without letting the group's clients in again.",
     "restore-test-failed": "The newest backup could not be restored, or the restored data failed a check.",
     "restore-test-skipped": "The last restore test could not run, for example for lack of space.",
     "duty-unmet": "A node lacks a program or a time zone for an optional duty, such as backups. The service runs.",

@@ -11,6 +11,7 @@ from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.type_info import declaration_of
 
 BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
+    "Application Backup": (".backup.application_backup:ApplicationBackup", 1),
     "BGP Route": (".network.bgp.route:BgpRoute", 1),
     "BGP Speaker": (".network.bgp.speaker:BgpSpeaker", 1),
     "Container": (".container.container:Container", 6),

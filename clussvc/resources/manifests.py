@@ -59,6 +59,13 @@ BUILT_IN: Final = (
         object="Task",
     ),
     Manifest(
+        word="application",
+        package="clussvc.plugin.app_backup",
+        help="Back up and restore a group's files and databases together.",
+        types=("Application Backup",),
+        object="Application",
+    ),
+    Manifest(
         word="replica",
         package="clussvc.plugin.replica_admin",
         help="Check, configure and rebuild the replicas of any replicated service.",

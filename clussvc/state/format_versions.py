@@ -38,6 +38,7 @@ NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
     "GroupReleased": {"runs": 17, "stopped_ago_ms": 17},
     "MoveGroup": {"uncounted": 17},
     "ClearFailures": {"overlaps": 17},
+    "OnlineResource": {"resumes": 17},
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 

@@ -16,6 +16,7 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import Plain, QueryType, declaration_of, plain
 from clussvc.api.support.signatures import argument_types, type_hints
+from clussvc.plugin.app_backup import requests as application_requests
 from clussvc.resources.manifests import PACKAGES
 from clussvc.service.features import HANDLERS
 from clussvc.service.workers.sampler import Sampler
@@ -26,6 +27,7 @@ from tests.cli.test_screens import play
 QUERIES = [declaration for declaration in PACKAGES.declarations() if isinstance(declaration, QueryType)]
 QUERIES = [query for query in QUERIES if query not in (api.patch.job, api.patch.report)]  # They need a patch run.
 QUERIES.remove(api.deployment.start_hook)  # Only an operation may call it.
+QUERIES.remove(application_requests.start_job)  # Likewise.
 
 OPEN_RESULTS = {
     "Configuration.export": "a configuration document",
@@ -47,6 +49,7 @@ $ cluster group create WEB --node NODE1 Uses=slots=1
 $ cluster resource create App --group WEB --type "Generic Application" CommandLine=/bin/true
 $ cluster resource create Job --group WEB --type "Generic Application" CommandLine=/bin/false
 $ cluster resource create Nightly --group WEB --type "Scheduled Task" CommandLine=/bin/true Schedule=@daily
+$ cluster resource create Saves --group WEB --type "Application Backup" Repository=/mnt/saves Password=pass-phrase
 $ cluster res App /adddep:Job
 $ cluster res App /addcheckpoints:/etc/shop.conf
 $ cluster group add-dependency WEB SQL
@@ -67,6 +70,7 @@ ARGUMENTS = {
     ),
     **dict.fromkeys(("Insight.shutdown_check", "Upkeep.restart"), ("NODE2",)),
     **dict.fromkeys(("PostgreSQL.job", "FileServer.job", "Resource.job"), ("NODE1", "0" * 8)),
+    **dict.fromkeys(("Application.describe", "Application.backups"), ("WEB",)),
     "Cluster.progress": ("group online", ["WEB"]),
     "Cluster.force_quorum": ("NODE1",),
     "Upkeep.backup": (0, "", True),

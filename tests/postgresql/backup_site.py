@@ -56,9 +56,12 @@ class Site(Database):
         assert "Traceback" not in done.stderr, done.stderr
         return done.stderr
 
-    def sql(self, query: str, node: Node | None = None, directory: str = MOUNT_POINT, port: int = 5432) -> str:
+    def sql(
+        self, query: str, node: Node | None = None, directory: str = MOUNT_POINT, port: int = 5432, database: str = ""
+    ) -> str:
         """Run a statement that must succeed, by default on the primary."""
         argv = f"{PROGRAMS}/psql", "-XAtq", "-h", directory, "-p", str(port), "-U", "postgres", "-c", query
+        argv += (database,) if database else ()
         done = (node or self.primary).run(*argv)
         assert not done.returncode, done.stderr
         return done.stdout.strip()

@@ -57,6 +57,8 @@ class Comparison(TypedDict):
     values: list[ChangedValue]
     notes: list[str]
     hooks: NotRequired[list[Encoded[Hook]]]
+    backed_up: NotRequired[list[str]]
+    """The groups whose programs stop for a backup before the release runs."""
     risks: NotRequired[list[str]]
     risk_details: NotRequired[list[Encoded[Risk]]]
     warnings: NotRequired[list[str]]

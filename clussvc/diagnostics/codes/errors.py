@@ -594,7 +594,7 @@ DATA: Final = {
     "login-refused": "The role of an application cannot log in to its database. The message has the cause.",
     "mirror-not-found": "There is no such mirrored disk.",
     "no-answer unreachable": "The server does not answer, or its socket is gone.",
-    "no-backups": "The database has no backups, or none are configured.",
+    "no-backups": "The database or application has no backups, or none are configured.",
     "no-copy": "The replica that the primary resource needs is not running on the node.",
     "no-data": (
         "The directory holds no database. Move the group to a node that has the data, or name the right directory."
@@ -619,6 +619,11 @@ DATA: Final = {
     "recovery-failed restore-failed": (
         "The server could not recover the restored data. Choose an earlier target or another backup."
     ),
+    "backup-disturbed": "The group moved, or a program was started, during a backup or a restore. Repeat the command.",
+    "backup-too-slow": "The programs would have been stopped for longer than StopLimit, so the backup was given up.",
+    "backup-tool-failed": "restic or a client program of the database has failed. The message has its output.",
+    "not-offline": "A program did not stop in time for a backup or a restore. Its data were not touched.",
+    "revert-needs-decision": "A release has failed after clients may have written, so its data were not taken back.",
     "restore-test-failed restore-test-skipped": (
         "A restore test has failed, or could not run, for example for lack of space."
     ),

@@ -285,7 +285,7 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
     wanted = [
         config.resources[each] for each in providers_closure(graph_of(config.resources_of(group.id)), (resource.id,))
     ]
-    bad = _check_online(config, group, wanted)
+    bad = check_prerequisites(config, wanted) if update.resumes else _check_online(config, group, wanted)
     if bad is not None:
         return bad
     answered = group.failover is not None and group.failover.resource in {each.id for each in wanted}

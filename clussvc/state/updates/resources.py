@@ -55,6 +55,8 @@ class OnlineResource:
     """Bring the resource and its dependencies online."""
 
     resource: ResourceId
+    resumes: bool = False
+    """An operation has stopped it for a moment, so it also starts on a node that was paused meanwhile."""
 
 
 @tagged("OfflineResource")

@@ -72,6 +72,7 @@ _RHEL_REPOSITORIES: Final[Mapping[str, str]] = {
     "nfs-ganesha-vfs": "the CentOS Storage SIG",
     "pgbackrest": "EPEL or the PostgreSQL project's repository",
     "rabbitmq-server": "RabbitMQ's repository",
+    "restic": "EPEL",
 }
 _UNITS: Final[Mapping[str, tuple[str, str, str]]] = {
     "kea-dhcp4-server": ("kea-dhcp4", "kea-dhcp4", "kea-dhcp4"),

@@ -52,11 +52,31 @@ def add_rules(address: IPv4Address | IPv6Address, interface: str) -> None:
 def delete_rules(address: IPv4Address | IPv6Address, interface: str) -> None:
     """Undo :func:`add_rules`. Does nothing if there are no such rules. Raises OSError."""
     for rule in _rules(address, interface):
-        try:
-            netlink.change(netlink.ROUTE, _RTM_DELRULE, 0, rule)
-        except OSError as error:
-            if error.errno not in _NO_RULE:
-                raise
+        _delete(rule)
+
+
+def mute(address: IPv4Address | IPv6Address) -> None:
+    """Drop what an address that the machine still has would send to other machines. Raises OSError."""
+    with contextlib.suppress(FileExistsError):
+        netlink.change(netlink.ROUTE, _RTM_NEWRULE, netlink.CREATE | netlink.EXCL, _muting_rule(address))
+
+
+def unmute(address: IPv4Address | IPv6Address) -> None:
+    """Undo :func:`mute`, if there is anything to undo. Raises OSError."""
+    _delete(_muting_rule(address))
+
+
+def _muting_rule(address: IPv4Address | IPv6Address) -> bytes:
+    family = socket.AF_INET if address.version == 4 else socket.AF_INET6
+    return _RULE.pack(family, 0, address.max_prefixlen, _BLACKHOLE) + _selector(_FRA_SRC, address, "lo", PRIORITY + 1)
+
+
+def _delete(rule: bytes) -> None:
+    try:
+        netlink.change(netlink.ROUTE, _RTM_DELRULE, 0, rule)
+    except OSError as error:
+        if error.errno not in _NO_RULE:
+            raise
 
 
 def abort_connections(address: IPv4Address | IPv6Address) -> None:
@@ -82,9 +102,9 @@ def _rules(address: IPv4Address | IPv6Address, interface: str) -> Iterator[bytes
         yield _RULE.pack(family, 0, bits, _BLACKHOLE) + _selector(_FRA_SRC, address, "lo")
 
 
-def _selector(end: int, address: IPv4Address | IPv6Address, interface: str) -> bytes:
+def _selector(end: int, address: IPv4Address | IPv6Address, interface: str, priority: int = PRIORITY) -> bytes:
     return (
         netlink.attribute(end, address.packed)
         + (netlink.attribute(_FRA_IIFNAME, interface.encode() + b"\0") if interface else b"")
-        + netlink.attribute(_FRA_PRIORITY, struct.pack("=I", PRIORITY))
+        + netlink.attribute(_FRA_PRIORITY, struct.pack("=I", priority))
     )

@@ -135,6 +135,7 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
         ("Resource", "reload"),
         ("Resource", "logs"),
         ("Task", "run"),
+        ("Application", "backups"),  # It reads the repository on a node.
         ("Fence", "test"),
         ("Nlb", "control"),
     }

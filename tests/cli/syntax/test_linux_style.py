@@ -404,6 +404,8 @@ def test_no_command_is_left_untested():
     lines += ["task list", "task show Job", "task run Job"]  # In tests/cli/next_steps/test_tasks.py.
     # In tests/cli/mirror/test_volumes.py.
     lines += [f"volume {verb}" for verb in ("list", "create", "resize", "rebuild", "kept", "discard")]
+    verbs = ("backup", "backups", "restore", "test-restore")
+    lines += [f"application {verb} WEB" for verb in verbs]  # In tests/cli/next_steps/test_application_backups.py.
     tested = {program.split(shlex.split(line)).path for line in lines}
 
     assert [] == [path for path, _ in program.all_commands() if path not in tested]

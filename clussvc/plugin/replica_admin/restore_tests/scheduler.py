@@ -47,7 +47,7 @@ def is_due(values: Mapping[str, PropertyValue], now_s: float, *, seen_s: float, 
 
 
 class RestoreTestScheduler:
-    """Polls the replicated services. Until a resource has a type with restore tests, there is no thread."""
+    """Polls the replicated services, and applications with backups. Until there is one, it has no thread."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
@@ -94,6 +94,16 @@ class RestoreTestScheduler:
                     self._start_if_due(service, now_s)
             except Exception:
                 log.exception("operation.defect in the restore test schedule")  # A dead thread would end the service.
+        self._poll_applications(now_s)
+
+    def _poll_applications(self, now_s: float) -> None:
+        from clussvc.plugin.app_backup.scheduler import start_due_work
+
+        try:
+            if self._access.view().coordinates:
+                start_due_work(self._access, now_s)
+        except Exception:
+            log.exception("operation.defect in the schedule of application backups")
 
     def _running_tests(self) -> list[str]:
         operations = running(self._access.config().operations)

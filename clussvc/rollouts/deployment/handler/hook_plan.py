@@ -16,6 +16,8 @@ from clussvc.model.programs.hooks import Hook
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command, release_digest
 from clussvc.nlb.balancers import has_balancer
+from clussvc.plugin.app_backup.application import application_of, backup_resource
+from clussvc.plugin.app_backup.settings import BEFORE_DEPLOYMENTS
 from clussvc.rollouts.deployment.handler.command_queries import lease_s
 from clussvc.state.constraints.dependencies import all_firm_providers, named
 from clussvc.state.instances import possible_nodes, resource_instances
@@ -53,6 +55,22 @@ def hooks_of(before: Config, after: Config, plans: Sequence[GroupPlan]) -> list[
                 )
                 releases.append(release)
     return preparations + releases
+
+
+def groups_to_back_up(after: Config, plans: Sequence[GroupPlan], hooks: Sequence[Hook]) -> list[str]:
+    """Return the running groups that ask for a backup, and in which a server changes or a release step runs."""
+    names = []
+    for plan in plans:
+        group = after.group_named(plan.name)
+        resource = backup_resource(after, group) if group is not None and plan.rolls else None
+        if resource is None or not resource.private.get(BEFORE_DEPLOYMENTS):
+            continue
+        application = application_of(after, resource)
+        servers = set(application.programs) - set(application.tasks)
+        migrates = any(hook.purpose == "release" and hook.group == plan.name for hook in hooks)
+        if migrates or not servers.isdisjoint((*plan.changed, *plan.start)):
+            names.append(plan.name)
+    return names
 
 
 def _with_hooks(config: Config, plan: GroupPlan) -> list[Resource]:

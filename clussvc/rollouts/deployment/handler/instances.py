@@ -17,6 +17,7 @@ from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import has_balancer
 from clussvc.nlb.config.properties import PLANNED_DRAIN_S
 from clussvc.nlb.control import command_host, format_admin_states
+from clussvc.plugin.app_backup.application import backup_resource
 from clussvc.rollouts.deployment.handler.node_queries import CHECK_NOW, CheckQuestion
 from clussvc.state import updates
 from clussvc.state.farm_state import farms
@@ -97,11 +98,12 @@ def replacement(config: Config, group: Group, start: Collection[str], stop: Coll
         restarted += [
             check for check in checks_to_restart(config, members) if check in staying and check not in restarted
         ]
+    resumes = backup_resource(config, group) is not None  # The deployment may have stopped its programs.
     return [
         updates.PinValues(resources=tuple(member.id for member in members if member.pinned)),
         *(updates.RestartResources(group=group.id, resource=member.id) for member in restarted),
         *(updates.OfflineResource(resource=member.id) for member in named(stop)),
-        *(updates.OnlineResource(resource=member.id) for member in named(start)),
+        *(updates.OnlineResource(resource=member.id, resumes=resumes) for member in named(start)),
     ]
 
 

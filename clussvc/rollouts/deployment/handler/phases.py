@@ -31,7 +31,7 @@ from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
 from clussvc.rollouts.deployment.handler import aftermath, comparison, omissions, pruning, revisions, rollback_notes
-from clussvc.rollouts.deployment.handler.hook_plan import hooks_of
+from clussvc.rollouts.deployment.handler.hook_plan import groups_to_back_up, hooks_of
 from clussvc.rollouts.deployment.handler.preflight import preflight
 from clussvc.rollouts.deployment.handler.running import as_running
 from clussvc.rollouts.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -105,7 +105,10 @@ class Phases:
         risks = [*dict.fromkeys((*self._handler.risks, *found))]
         result["risks"] = [risk.text for risk in risks]
         result["risk_details"] = [*map(encoded, risks)]
-        result["hooks"] = [*map(encoded, hooks_of(running, after, plans))]
+        hooks = hooks_of(running, after, plans)
+        result["hooks"] = [*map(encoded, hooks)]
+        if backed_up := groups_to_back_up(after, plans, hooks):
+            result["backed_up"] = backed_up
         return result
 
     def preflight(self, node: NodeId | None) -> Preflight:

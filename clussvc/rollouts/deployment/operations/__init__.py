@@ -15,21 +15,30 @@ from typing import Final
 from clussvc import api
 from clussvc.api.engine.kind import Kind, Step
 from clussvc.api.engine.rolling.turn import release_instances
-from clussvc.rollouts.deployment.operations import hooks, plan, revert, steps
+from clussvc.api.engine.run import Run
+from clussvc.rollouts.deployment.operations import hooks, plan, revert, steps, upgrade
+
+
+def _clean_up(run: Run) -> None:
+    upgrade.finish_upgrades(run)
+    release_instances(run)
+
 
 _STEPS: Final = (
     Step(steps.store_revision, revert.revert),
     Step(hooks.prepare_nodes, hooks.stop_preparation),
     Step(steps.check_prepared_nodes),
+    Step(upgrade.stop_and_back_up, upgrade.return_data),
     Step(hooks.start_providers),
     Step(hooks.run_release, hooks.stop_release),
     Step(steps.start_groups),
     Step(steps.replace_instances),
+    Step(upgrade.admit_clients),
     Step(steps.confirm_instances),
     Step(steps.complete_revision, point_of_no_return="All instances run the new revision. Repeat the deployment."),
 )
 KINDS: Final = (
-    Kind(api.deployment.apply, plan.plan_document, _STEPS, release_instances),
-    Kind(api.deployment.set_properties, plan.plan_properties, _STEPS, release_instances),
-    Kind(api.deployment.roll_back, plan.plan_rollback, _STEPS, release_instances),
+    Kind(api.deployment.apply, plan.plan_document, _STEPS, _clean_up),
+    Kind(api.deployment.set_properties, plan.plan_properties, _STEPS, _clean_up),
+    Kind(api.deployment.roll_back, plan.plan_rollback, _STEPS, _clean_up),
 )

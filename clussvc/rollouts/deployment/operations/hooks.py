@@ -21,6 +21,7 @@ from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 from clussvc.rollouts.deployment.operations.replacement import rollout_of
 from clussvc.rollouts.deployment.operations.state import DEPLOYMENT
+from clussvc.rollouts.deployment.operations.upgrade import is_upgraded
 
 POLL_S: Final = 0.25
 ATTEMPTS_MAX: Final = 3
@@ -55,7 +56,7 @@ def prepare_nodes(run: Run, planned: Plain) -> None:
         for started in [*pending]:
             state = started.poll()
             if state.phase == "failed":
-                raise _failure(hook, state)
+                raise _failure(run, hook, state)
             if state.phase in ("lost", "skipped"):
                 missed.append(started.node)
             if state.phase != "running":
@@ -100,7 +101,7 @@ def run_release(run: Run, planned: Plain) -> None:
             HOOKS.save(run, replace(saved, release_node="", release_attempt=0, released=released))
             run.progress(f"The release step of '{hook.resource}' has succeeded on {node}.")
         elif state.phase != "lost":
-            raise _failure(hook, state)
+            raise _failure(run, hook, state)
         elif hook.repeatable and saved.release_attempt + 1 < ATTEMPTS_MAX:
             run.progress(f"The outcome of the release step on {node} is unknown. It is repeatable, and runs again.")
             HOOKS.save(run, replace(saved, release_node="", release_attempt=saved.release_attempt + 1))
@@ -113,10 +114,13 @@ def stop_release(run: Run, planned: Plain) -> None:
     hook = from_json(Hook, planned)
     saved = HOOKS.load(run)
     error = run.current().progress.error
+    stays = not is_upgraded(run, hook.group)
     if hook.resource in saved.released:
-        run.progress(f"The release step of '{hook.resource}' has run, and is not undone.")
+        if stays:
+            run.progress(f"The release step of '{hook.resource}' has run, and is not undone.")
     elif saved.release_node and error is not None and error.code not in ("release-failed", "release-unknown"):
-        run.progress(f"Stopping the release step of '{hook.resource}'. What it has done so far is not undone.")
+        effect = " What it has done so far is not undone." if stays else ""
+        run.progress(f"Stopping the release step of '{hook.resource}'.{effect}")
         _Command(run, hook, saved.release_node).finish(stop=True)
 
 
@@ -203,9 +207,11 @@ def _title(hook: Hook) -> str:
     return f"{'release step' if hook.purpose == 'release' else 'preparation'} of '{hook.resource}'"
 
 
-def _failure(hook: Hook, state: CommandState) -> Failed:
+def _failure(run: Run, hook: Hook, state: CommandState) -> Failed:
     problem = f"The {_title(hook)} on {state.node} {state.reason.rstrip('.')}."
-    message = f"{problem} Its output is in '{command('logs', hook.group)}'. Nothing was restarted."
+    message = f"{problem} Its output is in '{command('logs', hook.group)}'."
+    if not is_upgraded(run, hook.group):
+        message += " Nothing was restarted."
     return Failed(Win32.RESOURCE_FAILED, message, "release-failed" if hook.purpose == "release" else "prepare-failed")
 
 

@@ -18,7 +18,7 @@ from clussvc.model.programs.hooks import Hook
 from clussvc.model.reports import needs_level
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.rollouts.deployment.operations import hooks, steps
+from clussvc.rollouts.deployment.operations import hooks, steps, upgrade
 from clussvc.rollouts.deployment.operations.state import DEPLOYMENT, DeploymentState, not_running
 
 SECONDS_MAX: Final = 86_400
@@ -94,11 +94,12 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         raise steps.preflight_failure(checks["problems"], "Nothing was changed.")
     details["checked"] = [] if checks["problems"] else checks["checked"]
     details["awaits_preparation"] = checks["problems"]
-    details["order"] = [*_hook_order(planned_hooks), *_order(plans, by_group, min_healthy_s)]
+    backed_up = comparison.get("backed_up", [])
+    details["order"] = [*_hook_order(planned_hooks, backed_up), *_order(plans, by_group, min_healthy_s)]
     state = DeploymentState(groups=tuple(plans), alone=_with_one_server(by_group))
     return Plan(
         description=_description(plans),
-        steps=[*_steps(plans, planned_hooks)],
+        steps=[*_steps(plans, planned_hooks, backed_up)],
         state=DEPLOYMENT.encode(state),
         risks=[*map(Risk.from_plain, comparison.get("risk_details", ())), *_risks(cluster, by_group)],
         warnings=[*checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
@@ -107,24 +108,30 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
     )
 
 
-def _steps(plans: Sequence[GroupPlan], planned_hooks: Sequence[Hook]) -> Iterator[tuple[Action, Any]]:
+def _steps(
+    plans: Sequence[GroupPlan], planned_hooks: Sequence[Hook], backed_up: Sequence[str]
+) -> Iterator[tuple[Action, Any]]:
     yield steps.store_revision, None
-    yield from _hook_steps(planned_hooks)
+    yield from _hook_steps(planned_hooks, backed_up)
     if not_running(plans):
         yield steps.start_groups, None
-    for plan in plans:
-        if plan.rolls:
-            yield steps.replace_instances, plan.name
+    rolled = [plan.name for plan in plans if plan.rolls]
+    for name in rolled:
+        yield steps.replace_instances, name
+        if name in backed_up and name != rolled[-1]:  # The next groups may be its clients.
+            yield upgrade.admit_clients, name
     yield steps.confirm_instances, None
     yield steps.complete_revision, None
 
 
-def _hook_steps(planned_hooks: Sequence[Hook]) -> Iterator[tuple[Action, Any]]:
+def _hook_steps(planned_hooks: Sequence[Hook], backed_up: Sequence[str]) -> Iterator[tuple[Action, Any]]:
     preparations = [hook for hook in planned_hooks if hook.purpose == "prepare"]
     for hook in preparations:
         yield hooks.prepare_nodes, to_json(hook)
     if preparations:
         yield steps.check_prepared_nodes, None
+    for name in backed_up:
+        yield upgrade.stop_and_back_up, name
     for hook in planned_hooks:
         if hook.providers:
             yield hooks.start_providers, [*hook.providers]
@@ -132,12 +139,17 @@ def _hook_steps(planned_hooks: Sequence[Hook]) -> Iterator[tuple[Action, Any]]:
             yield hooks.run_release, to_json(hook)
 
 
-def _hook_order(planned_hooks: Sequence[Hook]) -> Iterator[str]:
+def _hook_order(planned_hooks: Sequence[Hook], backed_up: Sequence[str]) -> Iterator[str]:
+    for hook in planned_hooks:
+        if hook.purpose == "prepare":
+            yield f"{hook.resource} on {', '.join(hook.nodes)}: {hook.summary}"
+    for name in backed_up:
+        yield f"{name}: stop the programs, back up the files and databases, keep clients out"
     for hook in planned_hooks:
         if hook.providers:
             yield f"{', '.join(hook.providers)}: start for the release step"
-        where = ", ".join(hook.nodes) if hook.purpose == "prepare" else "one node"
-        yield f"{hook.resource} on {where}: {hook.summary}"
+        if hook.purpose == "release":
+            yield f"{hook.resource} on one node: {hook.summary}"
 
 
 def _users(instances: Sequence[Instance]) -> list[str]:

@@ -20,6 +20,7 @@ from clussvc.api.requests import Plain
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
+from clussvc.rollouts.deployment.operations import upgrade
 from clussvc.rollouts.deployment.operations.state import DEPLOYMENT, Arguments, Phase
 
 READY_TIMEOUT_S: Final = 300
@@ -102,7 +103,8 @@ def _replace(run: Run, plan: GroupPlan, rollout: Rollout, instance: Instance) ->
     suffix = name.removeprefix(plan.name)
     providers = [resource + suffix for resource in plan.start_first]
     retired = [resource + suffix for resource in plan.stop]
-    change = api.deployment.replace(name, [*plan.start], [*plan.stop])
+    stopped = [resource for resource in upgrade.programs_to_start(run, plan.name) if resource not in plan.stop]
+    change = api.deployment.replace(name, [*plan.start, *stopped], [*plan.stop])
     try:
         take_turn(run, rollout, name, change, f"Starting {revision} on {instance.node}...", providers, retired)
     except Lost:

@@ -14,6 +14,7 @@ from clussvc.api.engine.run import Run
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
+from clussvc.rollouts.deployment.operations import upgrade
 from clussvc.rollouts.deployment.operations.replacement import READY_TIMEOUT_S, replace_all, rollout_of
 from clussvc.rollouts.deployment.operations.state import DEPLOYMENT, DeploymentState, Phase, not_running
 
@@ -39,7 +40,8 @@ def revert(run: Run, _: None) -> None:
             _revert_instances(run, plan)
     # An instance that does not run has no pinned values any more, so it may rejoin when it starts.
     ROLLOUT.change(run, api.deployment.complete(_PREVIOUS, plans), replace(ROLLOUT.load(run), broken=()))
-    run.explain_rollback(" ".join([*_log_advice(run, plans), *map(_reverted, plans)]))
+    data = [sentence for plan in plans for sentence in upgrade.returned_data(run, plan.name)]
+    run.explain_rollback(" ".join([*_log_advice(run, plans), *map(_reverted, plans), *data]))
 
 
 def _inverse(plan: GroupPlan) -> GroupPlan:

@@ -29,6 +29,7 @@ EXEMPT = {
     ),
     "logs in once, and must outlast a failover of the server": ("MariaDB Database", "PostgreSQL Database"),
     "queries no server": (
+        "Application Backup",
         *("IP Address", "IPv6 Address", "Leadership", "Mirror Replica", "Mirrored Disk"),
         *("Node Address", "Notify Command", "Physical Disk", "Scheduled Task", "synced_folder", "template"),
     ),

@@ -16,6 +16,7 @@ WITHOUT_USER = (
 )
 """These run nothing under another account, and let no client write files."""
 EXEMPT = {
+    "Application Backup": "only its jobs reach files, and tests/postgresql gives them a user's links",
     "BGP Speaker": "BIRD's account can only read the directory with its configuration",
     "Generic Script": "the cases of the bundled scripts cover it",
     "Generic Service": "systemd or the init script starts the service, and the type does not know its files",

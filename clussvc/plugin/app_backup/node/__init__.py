@@ -1,0 +1,1 @@
+"""What the jobs do on the group's owner: restic, dumps and directories."""

@@ -1,0 +1,161 @@
+"""The operation that restores a backup. It backs up the present data first, and returns to them after a failure."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.api.engine.typed_state import StateStore
+from clussvc.model.resources.data.restore_tests import time_text
+from clussvc.model.suggestions import command
+from clussvc.plugin.app_backup import requests
+from clussvc.plugin.app_backup.catalog import BEFORE_RESTORE
+from clussvc.plugin.app_backup.operations import common, programs, restoring
+from clussvc.plugin.app_backup.operations.capturing import Capture
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestoreState:
+    """What a restore has planned and done. Field names are part of the stored format."""
+
+    group: str
+    backup: str
+    placement: list[tuple[Any, str]]
+    has_fetched: bool = False
+    """Whether the node may have files that the restore has read and not installed."""
+    is_mixed: bool = False
+    """Whether the data may be neither the former ones nor the backup's. No program may start then."""
+
+
+RESTORE: Final = StateStore(RestoreState)
+
+
+def plan(
+    cluster: Planner,
+    group: str,
+    backup: str | None = None,
+    source: str | None = None,
+    keep_stopped: bool = False,
+    discard_present: bool = False,
+) -> Plan:
+    """Choose the backup, and what receives its parts."""
+    application = common.usable(cluster, group)
+    name = application.group
+    cluster.lock("group", name)
+    chosen = restoring.find_backup(cluster, name, backup, source)
+    placement = restoring.placement_of(chosen, application)
+    targets = ", ".join(target for _, target in placement)
+    fate = "are lost" if discard_present else "are backed up first"
+    risk = f"{name} stops, and {targets} return to {time_text(chosen.taken_s)}. The present data {fate}."
+    actions: list[Action] = [stop_programs, back_up_present, read_backup, replace_data, start_programs]
+    if discard_present:
+        actions.remove(back_up_present)
+    warnings = []
+    if source and not keep_stopped:
+        warnings.append(f"Restored configuration files may name the servers of {source}. If so, use --keep-stopped.")
+    return Plan(
+        description=f"restore of {name} from backup {chosen.id}",
+        steps=[(action, name) for action in actions],
+        state=RESTORE.encode(RestoreState(group=name, backup=chosen.id, placement=placement)),
+        risks=[risk],
+        warnings=warnings,
+    )
+
+
+def stop_programs(run: Run, group: str) -> None:
+    """Stop the programs, and make the data reachable."""
+    programs.stop_tasks(run, group)
+    programs.stop(run, group, None)
+    programs.start_storage(run, group)
+
+
+def back_up_present(run: Run, group: str) -> None:
+    """Keep the data that are about to be replaced."""
+    capture = Capture(run, group, BEFORE_RESTORE)
+    try:
+        capture.prepare(copies=False)
+        capture.take_stopped()
+        run.progress(f"The present data are kept as backup {capture.complete()}.")
+    except Failed as failed:
+        problem = f"The present data of {group} could not be backed up, so nothing was restored. {failed.message}"
+        raise failure(f"{problem} If they are of no value, add --discard-present.", failed.code) from failed
+
+
+def read_backup(run: Run, group: str) -> None:
+    """Read the backup while the present data still exist."""
+    state = replace(RESTORE.load(run), has_fetched=True)
+    RESTORE.save(run, state)
+    run.progress(f"Reading backup {state.backup}...")
+    restoring.fetch(run, group, state.placement, run.arguments["source"])
+
+
+def replace_data(run: Run, group: str) -> None:
+    """Put the backup in place."""
+    state = replace(RESTORE.load(run), is_mixed=True)
+    RESTORE.save(run, state)
+    run.progress("Replacing the data...")
+    restoring.install(run, group, state.placement, run.arguments["source"])
+
+
+def return_to_present(run: Run, group: str) -> None:
+    """Put the former data back."""
+    if not RESTORE.load(run).is_mixed:
+        return
+    kept = Capture(run, group, BEFORE_RESTORE).attempt.backup_id
+    if not kept:
+        raise failure(f"The former data of {group} were not backed up.", "restore-failed")
+    run.progress(f"Returning to backup {kept}...")
+    programs.stop(run, group, None)
+    programs.start_storage(run, group)
+    placement = restoring.placement_of(restoring.find_backup(run, group, kept), common.describe(run, group))
+    restoring.install(run, group, placement)
+    RESTORE.save(run, replace(RESTORE.load(run), is_mixed=False))
+    run.explain_rollback(f"{group} has the data that it had before.")
+
+
+def start_programs(run: Run, group: str) -> None:
+    """Start the programs that ran before."""
+    state = replace(RESTORE.load(run), is_mixed=False, has_fetched=False)
+    RESTORE.save(run, state)
+    if run.arguments["keep_stopped"]:
+        programs.forget(run, group)
+    programs.resume(run, group)
+    kept = Capture(run, group, BEFORE_RESTORE).attempt.backup_id
+    run.set_result(group=group, backup=state.backup, kept=kept, started=bool(common.describe(run, group).programs))
+    programs.await_started(run, group)
+
+
+def clean_up(run: Run) -> None:
+    """Start the programs unless their data are a mixture, and remove what was read in vain."""
+    state = RESTORE.load(run)
+    if not state.is_mixed:
+        programs.resume(run, state.group)
+    common.kill_job(run)
+    if state.has_fetched:
+        with contextlib.suppress(Failed):  # The next restore removes it too.
+            common.run_job(run, state.group, "discard_fetched")
+    if state.is_mixed:
+        kept = Capture(run, state.group, BEFORE_RESTORE).attempt.backup_id
+        run.leave_behind(mixed_data_advice(state.group, kept or state.backup))
+
+
+def mixed_data_advice(group: str, backup_id: str) -> str:
+    """Return what to do about a group whose data were replaced only in part."""
+    again = command("application", "restore", group, "--backup", backup_id, "--discard-present")
+    start = command("group", "start", group)
+    return f"{group} stays stopped, because its data are incomplete. Fix the cause, and run '{again}' and '{start}'."
+
+
+_STEPS: Final = (
+    Step(stop_programs),
+    Step(back_up_present),
+    Step(read_backup),
+    Step(replace_data, return_to_present),
+    Step(start_programs, point_of_no_return="The data are restored. See the programs' logs, and start the group."),
+)
+KINDS: Final = (Kind(requests.restore, plan, _STEPS, clean_up),)

@@ -1,0 +1,1 @@
+"""The type Application Backup, and the dumps of the databases that it knows."""
