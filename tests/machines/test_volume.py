@@ -91,6 +91,7 @@ def files(nodes):
     """The owner and the standby of the shared volume."""
     if status(nodes, "FILES") is None:
         cluster(nodes, f"volume create FILES /srv/FILES {SIZE_MB}MB --owner nobody --network 10.78.0.0/24")
+        cluster(nodes, "resource unset 'FILES Disk' MountOptions")  # Only cached writes can deadlock, or be lost.
         cluster(nodes, "group start FILES --wait")
     return wait_in_sync(nodes, "FILES")
 

@@ -219,6 +219,8 @@ class VolumePlanner:
         }
         of_disk = {
             "MountPoint": request.mount_point,
+            # Many packaged programs confirm an upload without syncing it.
+            "MountOptions": "sync",
             "Owner": request.owner or self._user_of(request.group),
             "CopyFrom": f"{source}={directory}" if source else "",
         }
