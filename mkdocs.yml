@@ -47,6 +47,7 @@ nav:
       - getting-started/installation.md
       - getting-started/quickstart.md
       - getting-started/your-application.md
+      - getting-started/packaged-application.md
       - getting-started/lab.md
       - getting-started/production-checklist.md
   - Concepts:

@@ -230,7 +230,10 @@ class FakeAccess:
         if question.get("topic") == "self-fence":
             setting = self.config().self_fencing
             well = {"setting": setting, "methods": ["sysrq"] if setting or "test" in question else [], "detail": ""}
-        if question.get("topic") == "job" and question.get("start", {}).get("job") in ("check_folders", "inspect_backups"):
+        if question.get("topic") == "job" and question.get("start", {}).get("job") in (
+            "check_folders",
+            "inspect_backups",
+        ):
             well = {"state": {"result": []}}
         if question.get("topic") == "nlb":
             well = {"status": {"findings": []}}

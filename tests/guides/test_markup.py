@@ -14,6 +14,7 @@ pytestmark = pytest.mark.suite("unit")
 
 NOT_GUIDES = {
     "getting-started/installation.md",  # tests/systemd/packages/check_quickstart.py
+    "getting-started/packaged-application.md",
     "operations/ansible.md",
     "how-to/mirrored-disk.md",
     "how-to/volumes.md",

@@ -122,6 +122,13 @@ SUITES = (
     _mirrored("machines", "the Mirrored Disk and volumes on two emulated machines", 40, f"not ({_MIRROR_FAULTS})"),
     _mirrored("mirror-faults", "failed disks and split brain of the Mirrored Disk", 25, _MIRROR_FAULTS),
     _scripted(
+        "application",
+        "Gitea on a volume and PostgreSQL, through power cuts and a failed upgrade",
+        60,
+        script=("script/test-machines",),
+        script_defaults=("--exitfirst", "tests/machines/test_packaged_application.py"),
+    ),
+    _scripted(
         "self-fencing",
         "watchdogs, sysrq and pauses on two emulated machines",
         12,
