@@ -18,6 +18,7 @@ NOT_GUIDES = {
     "operations/ansible.md",
     "how-to/mirrored-disk.md",
     "how-to/volumes.md",
+    "operations/application-backups.md",  # tests/postgresql/applications
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
     "operations/rolling-upgrade.md",

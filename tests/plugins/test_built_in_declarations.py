@@ -18,6 +18,7 @@ SAMPLES = {
     "ScriptFilepath": str(Path(__file__).parents[2] / "resource_scripts/template.py"),
     "Schedule": "0 3 * * *",
     "ClusterIPAddress": "192.0.2.50",
+    "Repository": "/mnt/backups/app",
     "Token": "0123456789abcdef0123",
 }
 """Values for required properties, by name. The others get a path."""

@@ -19,10 +19,11 @@ from tests.cli.fake_access import FakeAccess
 SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 
 CLAIM_NOTHING = {
-    "they hold nothing of their own": "BGP Route, Health Check, Leadership, MariaDB Primary, Message Trigger, "
-    "MariaDB Reader, Node Address, Notify Command, PgBouncer Control, PostgreSQL Leader, PostgreSQL Reader, "
-    "Scheduled Task",
+    "they hold nothing of their own": "Application Backup, BGP Route, Health Check, Leadership, MariaDB Primary, "
+    "Message Trigger, MariaDB Reader, Node Address, Notify Command, PgBouncer Control, PostgreSQL Leader, "
+    "PostgreSQL Reader, Scheduled Task",
     "their properties do not say what they use": "BGP Speaker, Generic Application",
+    "find_violations refuses a second resource for the same database": "MariaDB Database, PostgreSQL Database",
     "several may share a server": "File Server, File Share, Kernel NFS Share, NFS Share",
 }
 

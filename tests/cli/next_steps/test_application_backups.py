@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.plugin.app_backup.settings import GATE
 from tests.cli.next_steps.user import NOT_CONFIRMED, covers
-from tests.operations.fake_applications import ApplicationScenario
+from tests.operations.applications.fake_applications import ApplicationScenario
 
 
 @pytest.fixture

@@ -2,8 +2,8 @@
 
 from clussvc import api
 from clussvc.plugin.app_backup import requests
-from tests.operations import fake_applications
-from tests.operations.fake_applications import shop
+from tests.operations.applications import fake_applications
+from tests.operations.applications.fake_applications import shop
 
 
 class ApplicationBackup(fake_applications.ApplicationScenario):

@@ -60,7 +60,7 @@ def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
         each.name: info.unit_of(each) for info in built_in_declarations() for each in info.private if each.kind == "D"
     }
     measured = ("Interval", "Timeout", "Period", "Time", "TimeLimit", "TTL", "Seconds", "Lag", "MB", "StartDelay")
-    measured += ("MemoryLimit",)
+    measured += ("MemoryLimit", "StopLimit", "Size")
 
     assert ("s", "ms", "MiB") == (found["LeaseTime"], found["AliveMsgPeriod"], found["MemoryMB"])
     assert {name for name in found if name.endswith(measured)} == {name for name, unit in found.items() if unit}

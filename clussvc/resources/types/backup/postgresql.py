@@ -23,6 +23,7 @@ from clussvc.plugin.app_backup.node.directories import OpenDirectory
 from clussvc.plugin.app_backup.node.programs import Program
 from clussvc.resources.types.postgresql.server.data_directory import find_programs
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories
+from clussvc.system import cancellation
 from clussvc.system.host.distribution import detect
 
 LOCK_LIMIT_S: Final = 60
@@ -182,4 +183,4 @@ def _await_server(login: Login, runs: Callable[[], bool]) -> None:
         except ClusterError:
             if not runs() or time.monotonic() >= deadline_s:
                 raise
-        time.sleep(0.1)
+        cancellation.sleep(0.1)

@@ -105,5 +105,5 @@ def _log_advice(run: Run, plans: list[GroupPlan]) -> list[str]:
 
 def _reverted(plan: GroupPlan) -> str:
     if plan.first:
-        return f"Group '{plan.name}' was stopped, and is kept for its logs: {command('logs', plan.name)}"
+        return f"Group '{plan.name}' was stopped, and is kept for its logs ({command('logs', plan.name)})."
     return f"Group '{plan.name}' is back on its previous revision."

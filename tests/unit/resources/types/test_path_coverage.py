@@ -10,7 +10,7 @@ from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from tests.adapters.resources.types.paths.cases import CASES
 
 WITHOUT_USER = (
-    *("BGP Route", "IP Address", "IPv6 Address", "Leadership", "Mirror Replica", "Mirrored Disk"),
+    *("BGP Route", "IP Address", "IPv6 Address", "Leadership", "Mirror Replica"),
     *("Network Load Balancing", "Network Name", "Node Address", "Physical Disk", "template"),
     *("MariaDB Database", "PostgreSQL Database"),
 )
@@ -21,6 +21,7 @@ EXEMPT = {
     "Generic Script": "the cases of the bundled scripts cover it",
     "Generic Service": "systemd or the init script starts the service, and the type does not know its files",
     "Kernel NFS Share": "it runs only in the emulated machine of the suite kernels",
+    "Mirrored Disk": "it starts only on emulated machines; test_volume_storage.py gives its functions a user's links",
     "OCF Agent": "the agent runs as root, and chooses its files itself",
     "haproxy": "its only path is ConfigFile, which the server reads as root",
     "nginx": "its only path is ConfigFile, which the server reads as root",

@@ -15,7 +15,7 @@ BASE_SYSTEM = {"sh", "env", "cp", "sync", "tail", "test", "mkdir"}
 """Every machine has these."""
 IF_PRESENT = {"pg_config", "restorecon", "mysqld"}
 """These are run only where they are found."""
-RUN_BY_OTHERS = {"pg_dump", "pg_dumpall", "pg_restore", "mariadb", "mariadb-check"}
+RUN_BY_OTHERS = {"pg_dump", "pg_dumpall", "pg_restore", "mariadb-check"}
 FEATURES = {
     r"postgresql/shared_disk": postgresql.SHARED_DISK,
     r"postgresql/backup/restore_test": postgresql.REPLICA + postgresql.RESTORE_TESTS,
@@ -32,6 +32,7 @@ FEATURES = {
     r"mariadb/replication/clone\.": mariadb.CLONES,
     r"mariadb/server/upgrade": mariadb.UPGRADES,
     r"mariadb/server/process": mariadb.SERVER + mariadb.FIRST_START,
+    r"mariadb/commands/client": ("mariadb",),  # It runs where the command does, and reports a missing client itself.
     r"mariadb/jobs/__init__": mariadb.SERVER + mariadb.ADOPTION,
     r"mariadb/": mariadb.SERVER,
 }

@@ -421,9 +421,8 @@ def test_instances_inherit_every_other_common_property(kind: str, own: set[str])
         common["SiteFailover"] = "manual"
         world.do(SetGroupProperties(group=WEB, common=common))
     else:
-        world.do(
-            SetResourceProperties(resource=SITE, common=common | {"RequiredMounts": "/srv", "FencingRequired": "0"})
-        )
+        common |= {"RequiredMounts": "/srv", "LocalDirectories": "/srv", "FencingRequired": "0"}
+        world.do(SetResourceProperties(resource=SITE, common=common))
 
     values = dict(common_values(world.group(WEB_1) if kind == "group" else world.resource(SITE_1)))
     expected = dict(common_values(world.group(WEB) if kind == "group" else world.resource(SITE)))

@@ -148,6 +148,21 @@ def test_a_copy_survives_an_interruption_and_is_made_once(source, root, tmp_path
     assert not contents.needs_copy(root)
 
 
+def test_a_users_link_is_neither_copied_nor_taken_for_the_mount_point(source, root, tmp_path):
+    (tmp_path / "secrets").mkdir(0o700)
+    (tmp_path / "secrets/key").touch()
+    planted = source / "planted"
+    planted.symlink_to(tmp_path / "secrets")
+    os.lchown(planted, 12345, 12345)
+
+    with pytest.raises((ClusterError, OSError)):
+        contents.copy_in(planted, root)
+    with pytest.raises((ClusterError, OSError)), contents.root_directory(str(planted), os.devnull):
+        pass
+
+    assert ["lost+found"] == os.listdir(root)
+
+
 def test_files_of_the_volume_are_never_replaced_by_a_copy(root, tmp_path):
     (tmp_path / "root/database").touch()
 

@@ -14,7 +14,7 @@ from clussvc.plugin.app_backup import requests, settings
 from clussvc.plugin.app_backup.scheduler import due_work
 from clussvc.plugin.replica_admin.operations.replica_set import set_private
 from clussvc.state.updates import PauseNode
-from tests.operations.fake_applications import ApplicationScenario, shop
+from tests.operations.applications.fake_applications import ApplicationScenario, shop
 from tests.operations.harness import run_command
 
 DAY_S = 86_400

@@ -1,0 +1,1 @@
+"""Where the programs of a monitor keep their data."""

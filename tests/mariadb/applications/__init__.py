@@ -1,0 +1,1 @@
+"""The databases of applications on a real server."""

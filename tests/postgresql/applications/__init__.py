@@ -1,0 +1,1 @@
+"""Backups of applications, with real servers and restic."""
