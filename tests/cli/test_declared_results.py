@@ -155,7 +155,7 @@ class Cluster(FakeAccess):
         if question.get("package") == "volume" and question["start"]["job"] == "inspect_storage":
             kept = {"id": "0123abcd", "name": "", "size_bytes": 1, "location": "/dev/vg0/clussvc-0123abcd"}
             return {node: {"state": {"result": [kept]}} for node in replies}
-        if question.get("start", {}).get("job") == "inspect_backups":
+        if (question.get("start") or {}).get("job") == "inspect_backups":
             backup = {"id": "20270108-020000", "occasion": "", "taken_s": 1, "parts": [], "snapshot": "0123abcd"}
             return {node: {"state": {"result": [backup]}} for node in replies}
         if (topic := "mirror" if "mirror_id" in question and self.is_set_up else question.get("topic")) not in exact:

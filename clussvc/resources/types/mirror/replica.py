@@ -95,7 +95,7 @@ class MirrorReplica(ResourceType):
                 name="Size",
                 kind="D",
                 maximum=VOLUME_MB_MAX,
-                doc="For a volume: the size in MiB of the storage that the cluster creates on both nodes. A larger"
+                doc="For a volume: the size in MB of the storage that the cluster creates on both nodes. A larger"
                 " value grows it online.",
                 unit="MiB",
                 level=VOLUME_LEVEL,
