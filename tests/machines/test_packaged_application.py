@@ -72,6 +72,7 @@ def client(nodes):  # noqa: F811
     return user
 
 
+@pytest.mark.timeout(2400)
 def test_a_failed_upgrade_is_taken_back_whole(nodes, client):  # noqa: F811
     for machine in nodes.machines:
         machine.check("install -D /dev/stdin /opt/gitea-2/gitea", stdin=BAD_RELEASE)
@@ -86,6 +87,7 @@ def test_a_failed_upgrade_is_taken_back_whole(nodes, client):  # noqa: F811
     client.write()
 
 
+@pytest.mark.timeout(600 * len(CUTS))
 def test_ten_power_cuts_under_load_lose_no_upload_and_no_row(nodes, client):  # noqa: F811
     with client.writing():
         for number, cut in enumerate(CUTS, 1):
