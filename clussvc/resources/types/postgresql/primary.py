@@ -440,6 +440,7 @@ class PostgreSQLPrimary(ResourceType):
                 f"there has been no primary yet, and {layout.data} has no data: move the group to the node that has "
                 f"them, or create a new database: {command('resource', 'set', self.resource.name)} Initialize=1",
             )
+        layout.make_directory()  # The replica may not have started yet.
         programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
         wal = self.resource.provider(REPLICA_TYPE).properties.get("WalFolder")
 

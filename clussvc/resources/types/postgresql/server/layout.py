@@ -133,11 +133,15 @@ class ReplicaLayout:
         new = self.directory / f"{name}.{os.getpid()}-{threading.get_ident()}"
         replace_file(self.directory / name, text.encode(), mode=0o600, durable=durable, temporary=new, owner=self.user)
 
-    def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
-        """Create the directory, the password file for libpq, and the file with the client rules."""
+    def make_directory(self) -> None:
+        """Create the directory for the server's user. That must precede anything that is put into it."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.directory.give_to(self.user)
         self.directory.chmod(0o700)
+
+    def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
+        """Create the directory, the password file for libpq, and the file with the client rules."""
+        self.make_directory()
         escaped = re.sub(r"([\\:])", r"\\\1", password)
         self.write("password", f"*:*:*:{ROLE}:{escaped}\n")
         self.write("clients", "".join(f"{rule}\n" for rule in clients))

@@ -158,6 +158,20 @@ def start_primary(home: ReplicaLayout, driver: Driver) -> Pair:
     return made
 
 
+def test_the_first_primary_may_start_before_its_replica(home: ReplicaLayout, driver: Driver) -> None:
+    pair = Pair(driver, home)
+    pair.start(pair.leader)
+    pair.answer(driver.wait(SyncSetRequested))
+    wait_until(lambda: home.has_data, "the database is created")
+    assert "postgres" == home.directory.owner()
+
+    pair.start(pair.copy)
+
+    states = ResourceState.ONLINE, ResourceState.FAILED
+    assert "" == pair.answer_until(pair.leader, *states).detail
+    assert "1" == pair.query("select 1")
+
+
 def test_the_first_primary_creates_the_database(home: ReplicaLayout, driver: Driver) -> None:
     """Only its node is in sync. After an offline the server is a standby again, and the next term continues."""
     pair = start_primary(home, driver)
