@@ -23,6 +23,8 @@ pytestmark = pytest.mark.skipif(not GITEA.exists(), reason="needs Gitea, which s
 STEPS = parse((DOCS / "getting-started/packaged-application.md").read_text())
 ADDRESS = "10.77.0.210"
 PROGRAM = "/opt/gitea-1.25/gitea"
+DEPLOY = "cluster deploy --ready-timeout 14min"
+"""Under emulation, initdb alone takes four minutes."""
 CUTS = ("program", "primary", "program", "both", "other", "program", "primary", "program", "both", "program")
 WRITES_PER_ROUND = 3
 BAD_RELEASE = """#!/bin/sh
@@ -56,13 +58,16 @@ def wait_writing(client):
 def client(nodes):  # noqa: F811
     """A user of the Gitea that the guide has set up."""
     for machine in nodes.machines:
-        machine.check(f"mkdir -p /mnt/backups {os.path.dirname(PROGRAM)} && install {GITEA} {PROGRAM} && sync")
+        machine.check(f"mkdir -p /mnt/backups {os.path.dirname(PROGRAM)} && cp -u {GITEA} {PROGRAM} && sync")
+    # A machine has one emulated processor, on which a server that starts can stall the service for longer than 5 s.
+    cluster(nodes, "config set TimingProfile=20s --force")
     for step in STEPS:
         script = "\n".join(("set -e", "cd /root", "export CLUSSVC_WAIT=yes", *step.commands))
+        script = script.replace("cluster deploy", DEPLOY)
         done = nodes["NODE1"].run(script, stdin=step.stdin.replace("10GB", "256MB"))
         output = done.stdout + done.stderr
         assert "" == step.checks.problem(done.returncode, output), script + output
-        if "cluster deploy" in script:
+        if DEPLOY in script:
             wait_redundant(nodes)
     change = f"cluster resource run gitea -- {PROGRAM} admin user"
     token = nodes["NODE1"].check(f"{change} generate-access-token --username boss --raw").split()[-1]
@@ -77,7 +82,7 @@ def test_a_failed_upgrade_is_taken_back_whole(nodes, client):  # noqa: F811
     for machine in nodes.machines:
         machine.check("install -D /dev/stdin /opt/gitea-2/gitea", stdin=BAD_RELEASE)
 
-    done = nodes["NODE1"].run("cd /root; sed s/gitea-1.25/gitea-2/ gitea.yaml >next.yaml; cluster deploy next.yaml")
+    done = nodes["NODE1"].run(f"cd /root; sed s/gitea-1.25/gitea-2/ gitea.yaml >next.yaml; {DEPLOY} next.yaml")
 
     assert 1 == done.returncode, done.stdout + done.stderr
     assert "failed-deployment" in cluster(nodes, "application backups GIT"), done.stdout + done.stderr
