@@ -26,6 +26,10 @@ pytestmark = pytest.mark.suite("services")
 EXAMPLES = int(os.environ.get("HTTP_API_EXAMPLES", "4"))
 """Per route. Raise it for a longer search."""
 NAMES = {"Group": "WEB", "Resource": "app", "Node": "NODE2", "ResourceType": "Generic Application"}
+NODE_REPLIES = {
+    "Mirror": {"problems": [], "size_bytes": 1, "has_data": False, "address": ""},
+    "Volume": {"state": {"error": "the directory cannot be read", "code": "failed"}},
+}
 JUNK = st.sampled_from([None, -1, 2**64, 1.5, "", "\0", "x" * 5_000, [], [[]], {}, {"": None}, True])
 
 
@@ -60,11 +64,7 @@ def check(reply, operation):
 @pytest.mark.parametrize("object_", sorted({route.declaration.object for route in routes().values()}))
 def test_generated_requests_get_answers_that_match_the_document(object_):
     access = FakeAccess()
-    access.replies = {
-        node: {"problems": [], "size_bytes": 1, "has_data": False, "address": ""}
-        for node in NODES
-        if object_ == "Mirror"
-    }
+    access.replies = dict.fromkeys(NODES, NODE_REPLIES[object_]) if object_ in NODE_REPLIES else {}
     FakeMachines(access)
     history = access.history
     access.wait_for_index = lambda index, timeout_ms: True

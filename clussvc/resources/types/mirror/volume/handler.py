@@ -33,11 +33,11 @@ class VolumeHandler(PackageHandler):
     @answers(requests.status)
     def status(self, name: str | None = None) -> list[VolumeRow]:
         chosen = volumes(self.config)
-        if name:
+        if name is not None:
             in_group = [volume for volume in chosen if volume.group.casefold() == name.casefold()]
             named = (one for one in chosen if name.casefold() in (one.name.casefold(), one.replica.casefold()))
             chosen = in_group or list(named)
-        if name and not chosen:
+        if name is not None and not chosen:
             template = "There is no volume {name!r}, nor such a group with one. See: cluster volume list"
             raise Refused(Report.of("volume-not-found", Win32.RESOURCE_NOT_FOUND, template, name=name))
         return [*map(encoded, chosen)]
