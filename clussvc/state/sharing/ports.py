@@ -23,7 +23,7 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, S
 from clussvc.state.resources.known_types import type_of
 from clussvc.state.sharing.group_index import GroupIndex
 
-_NAMING_PORTS: Final = (READINESS_CHECK, LIVENESS_CHECK, "Target", IMAGE)
+_NAMING_PORTS: Final = frozenset((READINESS_CHECK, LIVENESS_CHECK, "Target", IMAGE))
 _CHECK: Final = re.compile(r"(https?|tcp)://(\[[^\]]*\]|[^/:?#]*)(?::([0-9]{1,5}))?(?:[/?#]|\Z)")
 _DEFAULT_PORTS: Final = {"http": "80", "https": "443"}
 _USUAL_HOSTS: Final = ("", "localhost", "127.0.0.1", "0.0.0.0", "[::1]", "[::]")  # noqa: S104 -- nothing listens there
@@ -34,7 +34,7 @@ def local_ports(config: Config, group: GroupId) -> frozenset[str]:
     """Return the group's ports, such as ``3000``, or ``127.0.0.2:3000`` for another loopback address."""
     ports: set[str] = set()
     for resource in config.resources_of(group):
-        if resource.enabled and not resource.private.keys().isdisjoint(_NAMING_PORTS):
+        if resource.enabled and not _NAMING_PORTS.isdisjoint(resource.private):
             ports.update(filter(None, _ports_of(config, resource)))
     return frozenset(ports)
 
