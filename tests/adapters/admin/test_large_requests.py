@@ -29,7 +29,7 @@ OVERSIZED = {
     "a name of more than 4,096 characters": {"k" * (REQUEST.key + 1): 1},
     "more than 65,536 items": [0] * (REQUEST.items + 1),
     "more than 64 levels": json.loads("[" * 70 + "]" * 70),
-    "more than 275,000 lists and mappings": [[[]] * 60_000] * 5,
+    "more than 285,000 lists and mappings": [[[]] * 60_000] * 5,
 }
 
 
