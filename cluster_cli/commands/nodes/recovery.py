@@ -64,6 +64,6 @@ def _others_down(session: Session) -> tuple[WaitState, str]:
     if progress is not WaitState.DONE:
         return progress, reason
     for node in session.call(api.node.status()):
-        if node["state"] in ("Up", "Paused") and not node["voter"]:
+        if node["state"] in ("Up", "Paused", "Unknown") and not node["voter"]:
             return WaitState.PENDING, f"Quorum is forced, but {node['name']} has not been declared down yet."
     return WaitState.DONE, ""
