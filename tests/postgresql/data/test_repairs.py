@@ -73,7 +73,7 @@ def test_rewound_data_that_do_not_start_are_replaced(database):
 def leave_commit_on_one_node(database, table):
     """Let the primary acknowledge a commit alone and crash, and return it with a stale node."""
     primary, stale, other = roles(database)
-    for node in (stale, other):
+    for node in (other, stale):  # The node that stops later may have more WAL, and must not diverge by that.
         run(primary, "group", "stop", "SQL Replicas", "--node", node.name, "--force", "--wait")
     database.wait_in_sync(primary)
     run(primary, "resource", "restart", "SQL Primary", "--force")  # The stale nodes know nothing of this timeline.

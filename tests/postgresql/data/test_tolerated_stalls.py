@@ -77,14 +77,17 @@ def test_commits_wait_for_one_paused_replica(database):
 
 def test_a_replica_that_is_paused_during_a_promotion_stays_in_sync(database):
     primary = database.primary
-    paused = database.lab.nodes[(primary.number + 1) % 3]
+    coordinator = database.cluster.coordinator(primary)
+    # Neither an election nor a promotion of the paused replica could finish during the pause.
+    paused = next(node for node in database.lab.nodes if node is not primary and node.name != coordinator)
+    running = [node for node in database.lab.nodes if node is not paused]
+    database.command("group", "SQL", "/setowners:" + ",".join(node.name for node in running))
     timeline = "select timeline_id from pg_control_checkpoint()"
     before = database.query(primary, timeline)
 
     thawing = pause(paused)
     began_s = time.monotonic()
     primary.run("sh", "-c", f"kill -KILL $(head -n 1 {MOUNT_POINT}/data/postmaster.pid)")
-    running = [node for node in database.lab.nodes if node is not paused]
     promoted = f"{timeline} where timeline_id > {before} and not pg_is_in_recovery()"
     wait_until(lambda: any(database.query(node, promoted) for node in running), "a server is promoted")
     assert thawing.is_alive(), "the pause was over before the promotion"
