@@ -18,7 +18,8 @@ def test_a_crash_and_return_give_two_messages_and_own_changes_none(cluster):
 
     cluster.command("/priv", f"NotifyProgram=sh -c '(cat; echo) >>{received}'")
     try:
-        for count, is_coordinator in ((2, False), (4, True)):
+        # The coordinator crashes first. If it crashed right after a message, its successor could repeat that message.
+        for count, is_coordinator in ((2, True), (4, False)):
             coordinator = cluster.coordinator(cluster.lab[1])
             victim = next(node for node in cluster.lab.nodes if (node.name == coordinator) == is_coordinator)
             survivor = next(node for node in cluster.lab.nodes if node is not victim)
