@@ -11,7 +11,7 @@ writes only what the cluster's level allows. A new cluster starts at the newest 
 | 5 | 0.6.0 | up to format 17 |
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
-the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
+the newest level it supports in its heartbeats. docs/operations/rolling-upgrade.md lists the features of each level.
 """
 
 from __future__ import annotations

@@ -33,6 +33,27 @@ def prose(path: Path, *, generated: bool = True) -> str:
     return _COMMENT.sub("", _FENCE.sub("", text))
 
 
+def anchor_of(heading: str) -> str:
+    return re.sub(r"[^\w\- ]", "", heading.strip().lower()).replace(" ", "-")
+
+
+def section_span(text: str, anchor: str) -> tuple[int, int]:
+    """Return where the section with this anchor starts and ends. It includes its subsections."""
+    without_code = _FENCE.sub(lambda fence: " " * len(fence[0]), text)
+    headings = [*re.finditer(r"(?m)^(#+) (.*)$", without_code)]
+    first = next((heading for heading in headings if anchor_of(heading[2]) == anchor), None)
+    assert first, f"the page has no section {anchor}"
+    ends = (heading.start() for heading in headings if heading.start() > first.start() and heading[1] <= first[1])
+    return first.start(), next(ends, len(text))
+
+
+def text_at(address: str) -> str:
+    """Return the text of a page of the manual, or of one section as in ``how-to/quorum.md#dynamic-quorum``."""
+    page, _, anchor = address.partition("#")
+    text = (DOCS / page).read_text()
+    return text[slice(*section_span(text, anchor))] if anchor else text
+
+
 def code_spans(text: str) -> list[str]:
     """Return the inline code in the text. A span that is wrapped across lines is joined."""
     return [" ".join(span.split()) for span in re.findall(r"`([^`]+)`", text)]

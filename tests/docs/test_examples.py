@@ -65,7 +65,7 @@ def test_examples_are_found() -> None:
 
 
 def test_guides_use_only_the_linux_style() -> None:
-    exempt = {"from-windows.md", "releases.md", "rolling-upgrade.md", "CHANGELOG.md"}
+    exempt = {"from-windows.md", "rolling-upgrade.md", "CHANGELOG.md"}
     guides = [path for path in PAGES if path.parent.name != "man" and path.name not in exempt]
     examples = commands("cluster", inline=True, pages=guides)
     others = [example for example in examples if not is_linux_style(example.values[0])]

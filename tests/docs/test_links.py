@@ -8,17 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, links, page_id, prose
+from tests.docs.pages import DOCS, PAGES, ROOT, anchor_of, code_spans, links, page_id, prose
 from tests.test_layers import MODULES
 
 SOURCE_DIRECTORIES = ("clussvc", "cluster_cli", "resource_scripts", "tests", "script", "benchmarks", "packaging")
 SOURCE_SUFFIXES = ("", ".py", ".c", ".h", ".service", ".yml")
 OLD_RELEASE_TEST = ROOT / "tests" / "releases" / "test_old_documents.py"
 """This test names pages by the paths that they had in earlier releases."""
-
-
-def anchor_of(heading: str) -> str:
-    return re.sub(r"[^\w\- ]", "", heading.strip().lower()).replace(" ", "-")
 
 
 @pytest.mark.parametrize("path", PAGES, ids=page_id)
@@ -34,7 +30,7 @@ def test_links_name_an_existing_file_and_heading(path: Path) -> None:
 
 def test_every_page_is_listed_in_an_index() -> None:
     """The indexes serve readers of the repository, who do not have the site's navigation."""
-    indexes = (ROOT / "README.md", DOCS / "index.md", DOCS / "decisions" / "README.md")
+    indexes = (ROOT / "README.md", DOCS / "index.md", DOCS / "development.md")
     listed = {(index.parent / link.partition("#")[0]).resolve() for index in indexes for link in links(index)}
     assert {ROOT / "README.md"} == set(PAGES) - listed
 

@@ -5,12 +5,15 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from tests.docs.pages import DOCS, ROOT
+from tests.docs.pages import DOCS, ROOT, links
+
+PAGES_MAX = 70
+FOR_DEVELOPERS = {DOCS / "decisions", DOCS / "internals", DOCS / "plugins"}
 
 
 def directories_by_section() -> dict[str, set[Path]]:
-    """Return the directories of each top-level section's pages. The home page is in no section."""
-    navigation = (ROOT / "mkdocs.yml").read_text().partition("\nnav:\n")[2]
+    """Return the directories of each section of the users' manual. The home page is in no section."""
+    navigation = (ROOT / "mkdocs.yml").read_text().partition("\nnav:\n")[2].partition("  - Development:\n")[0]
     sections = {}
     for title, entries in re.findall(r"^  - (.+):\n((?:    .*\n)+)", navigation, re.MULTILINE):
         pages = re.findall(r"[\w./-]+\.md$", entries, re.MULTILINE)
@@ -25,6 +28,11 @@ def test_each_section_has_one_directory() -> None:
 
 
 def test_each_directory_has_one_section() -> None:
-    """The top directory counts too. It holds the guarantees and the design."""
+    """The top directory counts too. It holds the guarantees."""
     listed = [directory for directories in directories_by_section().values() for directory in directories]
-    assert sorted({page.parent for page in DOCS.rglob("*.md")}) == sorted(listed)
+    assert sorted({page.parent for page in DOCS.rglob("*.md")} - FOR_DEVELOPERS) == sorted(listed)
+
+
+def test_contents_page_is_short() -> None:
+    pages = {link.partition("#")[0] for link in links(DOCS / "index.md") if ".md" in link}
+    assert len(pages) <= PAGES_MAX

@@ -10,7 +10,7 @@ import pytest
 from tests.docs.pages import DOCS, PAGES, code_blocks, hand_written, page_id, prose, table_rows, tables
 
 FORMATS = DOCS / "internals" / "formats.md"
-RELEASE_PAGES = (DOCS / "releases.md", FORMATS)
+RELEASE_PAGES = (DOCS / "operations" / "rolling-upgrade.md", FORMATS)
 
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
@@ -61,7 +61,7 @@ def test_glossary_is_sorted_and_has_no_duplicates(path: Path) -> None:
 
 def test_only_the_release_pages_remark_on_functional_levels() -> None:
     """A new cluster has the highest level, so a task page need not mention it."""
-    allowed = {"releases.md", "rolling-upgrade.md", "from-windows.md", "formats.md"}
+    allowed = {"rolling-upgrade.md", "from-windows.md", "formats.md"}
     pages = [path for path in DOCS.rglob("*.md") if path.name not in allowed]
     assert [] == [page_id(path) for path in pages if re.search(r"(?i)functional\s+level", hand_written(path))]
 

@@ -6,15 +6,13 @@ module. Guides that share a lab are adjacent in ``GUIDES``, but each can also ru
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from clussvc.plugin.commands.templates import SCRIPTS
 from tests.cluster.timing import LONG_LEASE
-
-DOCS = Path(__file__).resolve().parents[2] / "docs"
+from tests.docs.pages import DOCS, section_span
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -22,10 +20,11 @@ class Guide:
     """One page and the way to run it."""
 
     page: str
-    section: str = ""
-    """The heading of the one section to run. By default the whole page is run."""
+    """The page, or one of its sections as in ``how-to/quorum.md#dynamic-quorum``."""
     without: str = ""
-    """The heading of a section that another guide runs."""
+    """The anchor of a section that another guide runs."""
+    until: str = ""
+    """The anchor of the section at which the page turns to other tasks."""
     after: Guide | None = None
     """The guide whose result this one builds on. Without one, it gets a new lab."""
     needs: tuple[str, ...] = ()
@@ -42,18 +41,24 @@ class Guide:
 
     @property
     def path(self) -> Path:
-        return DOCS / self.page
+        return DOCS / self.page.partition("#")[0]
+
+    @property
+    def name(self) -> str:
+        return self.page.partition("#")[2] or self.path.stem
 
     @property
     def text(self) -> str:
         """The page, with empty lines in place of the sections that are not run."""
-        parts = re.split(r"(?m)^(?=## )", self.path.read_text())
-        headings = [part.partition("\n")[0].removeprefix("## ") for part in parts]
-        assert {self.section, self.without} - {""} <= set(headings), f"{self.page} has no such section"
-        return "".join(
-            part if self.section in ("", heading) and self.without != heading else "\n" * part.count("\n")
-            for heading, part in zip(headings, parts, strict=True)
-        )
+        text = self.path.read_text()
+        if self.until:
+            text = text[: section_span(text, self.until)[0]]
+        if self.without:
+            text = _emptied(text, *section_span(text, self.without))
+        if anchor := self.page.partition("#")[2]:
+            start, end = section_span(text, anchor)
+            text = _emptied(text[:end], 0, start)
+        return text
 
     @property
     def root(self) -> Guide:
@@ -63,6 +68,10 @@ class Guide:
     @property
     def all_needs(self) -> tuple[str, ...]:
         return (*self.needs, *(self.after.all_needs if self.after else ()))
+
+
+def _emptied(text: str, start: int, end: int) -> str:
+    return text[:start] + "\n" * text.count("\n", start, end) + text[end:]
 
 
 def run(machines: str, *commands: str) -> str:
@@ -113,6 +122,7 @@ def on_quickstart(page: str, **details) -> Guide:
 
 REPLICATION = on_quickstart(
     "postgresql/replication.md",
+    until="choose-the-durability-of-commits",
     needs=("psql", "/usr/lib/postgresql"),
     # The page only mentions that readers can use a load-balanced address.
     cleanup=run(
@@ -127,12 +137,17 @@ REPLICATION = on_quickstart(
     + run("NODE1", "cluster group stop READERS --wait"),
 )
 
-MARIADB = {"page": "how-to/mariadb.md", "needs": ("mariadbd", "mariadb-backup")}
+MARIADB_NEEDS = ("mariadbd", "mariadb-backup")
 MARIADB_LAB = run("host", "script/lab up --cluster vm")
-MARIADB_ADOPTION = "Adopt an existing server"
-MARIADB_STEPS = Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB)
+MARIADB_STEPS = Guide(
+    page="how-to/mariadb.md",
+    until="mariadb-backups-and-point-in-time-recovery",
+    needs=MARIADB_NEEDS,
+    without="adopt-an-existing-server",
+    setup=MARIADB_LAB,
+)
 
-BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
+BACKUP = on_quickstart("operations/backup-and-restore.md", until="application-backups", destructive=True)
 
 SHARED_DISK_DATABASE = Guide(
     page="postgresql/shared-disk.md",
@@ -149,7 +164,9 @@ SHARED_DISK_DATABASE = Guide(
     + run("NODE2 member", "true"),
     substitutions=DISK_FILES,
 )
-MARIADB_BACKUPS = Guide(page="how-to/mariadb-backups.md", needs=MARIADB_STEPS.needs, after=MARIADB_STEPS)
+MARIADB_BACKUPS = Guide(
+    page="how-to/mariadb.md#mariadb-backups-and-point-in-time-recovery", needs=MARIADB_NEEDS, after=MARIADB_STEPS
+)
 
 
 def django_release(number: int, *, sql: str = "", checks: str = "") -> str:
@@ -194,39 +211,40 @@ GUIDES = (
         needs=("psql", "/usr/lib/postgresql"),
         substitutions={"deploy hello.yaml": "deploy hello.yaml --min-healthy 1s"},
     ),
-    on_quickstart("operations/moving-groups.md"),
-    on_quickstart("operations/maintenance.md"),
-    on_quickstart("operations/changing-properties.md"),
-    on_quickstart("operations/configuration-as-code.md"),
+    on_quickstart("operations/changes.md#moving-starting-and-stopping-groups"),
+    on_quickstart("operations/maintenance.md", until="patch-and-reboot-the-nodes"),
+    on_quickstart("operations/changes.md#changing-properties"),
+    on_quickstart("operations/configuration-as-code.md", until="ansible"),
     on_quickstart(
         "operations/deployments.md",
+        until="deploy-from-ci",
         substitutions={"cluster deploy farm.yaml": "cluster deploy farm.yaml --min-healthy 1s"}
         | {command: f"{command} --min-healthy 1s" for command in ("CurrentDirectory=/usr/share", "rollback FARM")},
     ),
     on_quickstart(
-        "operations/pipelines.md",
+        "operations/deployments.md#deploy-from-ci",
         needs=("jq",),
         substitutions={"cat >blog.yaml": "sed '/BLOG:/a\\    MinHealthyTime: 1' >blog.yaml"},
     ),
     on_quickstart("operations/troubleshooting.md"),
-    on_quickstart("operations/logs.md"),
+    on_quickstart("operations/monitoring.md#logs-events-and-availability"),
     on_quickstart("getting-started/production-checklist.md", substitutions={"--for 10min": "--for 1s"}),
     on_quickstart("operations/web-console.md"),
-    on_quickstart("operations/monitoring.md", needs=("haproxy",)),
+    on_quickstart("operations/monitoring.md", until="logs-events-and-availability", needs=("haproxy",)),
     on_quickstart(
-        "operations/remote-administration.md",
+        "operations/security.md#remote-administration-and-roles",
         needs=("openssl",),
         substitutions={"-out me.p12": "-out me.p12 -passout pass:secret"},  # Nobody is there to answer the prompt.
     ),
     on_quickstart(
-        "operations/secrets.md",
+        "operations/security.md#secrets-passwords-and-keys",
         setup=run("NODE1", "echo s3cret-word >db-password", "echo http://10.77.0.14/hook >hook-url"),
     ),
-    on_quickstart("how-to/failback.md"),
-    on_quickstart("how-to/recovery-times.md"),
-    on_quickstart("how-to/checkpoints.md"),
+    on_quickstart("how-to/placement.md#restart-failover-and-failback-policies"),
+    on_quickstart("how-to/timing-profiles.md#recovery-times-rto"),
+    on_quickstart("how-to/copied-files.md#replicating-configuration-files-checkpoints"),
     on_quickstart(
-        "how-to/synced-folders.md",
+        "how-to/copied-files.md#copying-a-directory-without-a-shared-disk",
         needs=("rsync",),
         # The lab has no ssh.
         substitutions={
@@ -234,24 +252,31 @@ GUIDES = (
             "/usr/share/clussvc/scripts": str(SCRIPTS),
         },
     ),
-    on_quickstart("how-to/parallel-groups.md"),
-    on_quickstart("how-to/group-dependencies.md"),
-    on_quickstart("how-to/capacity.md"),
-    on_quickstart("how-to/scheduled-tasks.md", substitutions={"deploy jobs.yaml": "deploy jobs.yaml --min-healthy 1s"}),
-    on_quickstart("how-to/applications.md", substitutions={"deploy site.yaml": "deploy site.yaml --min-healthy 1s"}),
+    on_quickstart("how-to/load-balancing.md#parallel-groups-activeactive"),
+    on_quickstart("how-to/placement.md#dependencies-between-groups-ordering-and-colocation"),
+    on_quickstart("how-to/placement.md#capacity-priority-and-ni"),
     on_quickstart(
-        "how-to/ocf-agents.md",
+        "how-to/applications.md#scheduled-tasks",
+        substitutions={"deploy jobs.yaml": "deploy jobs.yaml --min-healthy 1s"},
+    ),
+    on_quickstart(
+        "how-to/applications.md",
+        until="scheduled-tasks",
+        substitutions={"deploy site.yaml": "deploy site.yaml --min-healthy 1s"},
+    ),
+    on_quickstart(
+        "how-to/existing-services.md#ocf-agents",
         needs=("/usr/lib/ocf/resource.d/heartbeat",),
         cleanup=run("NODE1", "cluster group delete LINKS --force"),
     ),
     on_quickstart(
-        "how-to/health-checks.md",
+        "how-to/existing-services.md#an-address-that-follows-a-healthy-daemon",
         needs=("haproxy",),
         substitutions=HAPROXY,
         cleanup=run(NODES, "systemctl stop haproxy"),
     ),
     on_quickstart(
-        "how-to/existing-services.md",
+        "how-to/existing-services.md#taking-over-an-existing-service",
         setup=MYAPP,
         substitutions={"systemctl disable --now myapp": "/etc/init.d/myapp stop"},
         cleanup=run("NODE1", "cluster group APP /offline /wait:60"),
@@ -263,8 +288,8 @@ GUIDES = (
         substitutions=DISK_FILES,
     ),
     on_quickstart(
-        "how-to/dns-names.md",
-        without="Secure updates in Active Directory",
+        "how-to/networks.md#dns-names-and-kerberos",
+        without="secure-updates-in-active-directory",
         needs=("named", "tsig-keygen", "dig", "kadmin.local", "krb5kdc"),
         setup=run("NODE4", "sh $FILES/dns-server") + run("NODE1", "sh $FILES/kerberos-realm"),
         substitutions={
@@ -275,6 +300,7 @@ GUIDES = (
     ),
     on_quickstart(
         "how-to/file-server.md",
+        until="share-features-and-samba-settings",
         needs=(*DISK_NEEDS, "smbd", "smbclient"),
         setup=run("NODE1", "truncate -s 64M /srv/shared/files-disk"),
         substitutions=DISK_FILES
@@ -286,36 +312,37 @@ GUIDES = (
     ),
     on_quickstart(
         "how-to/other-servers.md",
+        until="qemukvm-guests-and-live-migration",
         needs=(*DISK_NEEDS, "cupsd", "lpadmin", "kea-dhcp4", "rabbitmqctl", "redis-server", "mariadbd", "nginx"),
         setup=disks("print-disk", "dhcp-disk", "mq-disk", "cache-disk", "db-disk", "site-disk")
         + run(NODES, "ln -sf /bin/cat /usr/local/bin/book"),
         substitutions=DISK_FILES | {" -m everywhere": ""},  # This driver would query the printer, and there is none.
     ),
     on_quickstart(
-        "how-to/distributed-transactions.md",
+        "how-to/other-servers.md#distributed-transactions-two-phase-commit",
         needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
         setup=disks("dtc-disk") + run("NODE4", "sh $FILES/two-databases"),
         substitutions=DISK_FILES,
         cleanup=run("host", "script/lab crash NODE4", "script/lab boot NODE4"),
     ),
     on_quickstart(
-        "how-to/virtual-machines.md",
+        "how-to/other-servers.md#qemukvm-guests-and-live-migration",
         needs=("qemu-system-x86_64", "/dev/net/tun"),
         setup=run(NODES, "ip link add br0 up type bridge") + run("NODE1", "sh $FILES/guest-disk /srv/shared/vm1-disk"),
         # The guest is a boot sector, which needs little memory, ignores the power button, and is emulated.
         substitutions=DISK_FILES
         | {"memory=4096": "memory=16", " Options=": " Accelerator=tcg ShutdownTimeout=1 Options="},
     ),
-    on_quickstart("how-to/load-balancing.md", needs=("nginx",)),
+    on_quickstart("how-to/load-balancing.md", until="parallel-groups-activeactive", needs=("nginx",)),
     DJANGO,
     REPLICATION,
     Guide(
-        page="postgresql/restore.md",
+        page="postgresql/backups.md#postgresql-point-in-time-recovery",
         after=REPLICATION,
         setup=run("NODE2", "sh $FILES/base-backup"),
         substitutions={"2026-03-01 12:00:00+00": "$(cat /srv/shared/target-time)"},
     ),
-    on_quickstart("how-to/timing-profiles.md", substitutions={"--for 10min": "--for 2s"}),
+    on_quickstart("how-to/timing-profiles.md", until="recovery-times-rto", substitutions={"--for 10min": "--for 2s"}),
     on_quickstart(
         "how-to/fencing.md",
         needs=("/usr/sbin/fence_ipmilan", "/usr/sbin/fence_apc"),
@@ -325,19 +352,25 @@ GUIDES = (
             "ln -sf fence_ipmilan /usr/local/bin/fence_apc",
         ),
     ),
-    on_quickstart("how-to/quorum.md"),
-    on_quickstart("operations/security.md", setup=run("NODE1", "useradd alice")),
-    on_quickstart("operations/adding-and-removing-nodes.md", without="Uninstall"),
-    on_quickstart("operations/disaster-recovery.md"),
-    on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network rename Public "Cluster Network 1"')),
+    on_quickstart("how-to/quorum.md", until="two-node-clusters"),
+    on_quickstart(
+        "operations/security.md", until="remote-administration-and-roles", setup=run("NODE1", "useradd alice")
+    ),
+    on_quickstart("operations/adding-and-removing-nodes.md", without="uninstall"),
+    on_quickstart("operations/disaster-recovery.md", until="replacing-or-repairing-the-quorum-disk"),
+    on_quickstart(
+        "how-to/networks.md",
+        until="dns-names-and-kerberos",
+        cleanup=run("NODE1", 'cluster network rename Public "Cluster Network 1"'),
+    ),
     BACKUP,
-    Guide(page="operations/adding-and-removing-nodes.md", section="Uninstall", after=BACKUP, destructive=True),
+    Guide(page="operations/adding-and-removing-nodes.md#uninstall", after=BACKUP, destructive=True),
     MARIADB_STEPS,
     MARIADB_BACKUPS,
-    Guide(page="operations/restore-tests.md", needs=MARIADB_STEPS.needs, after=MARIADB_BACKUPS),
+    Guide(page="operations/backup-and-restore.md#restore-tests", needs=MARIADB_NEEDS, after=MARIADB_BACKUPS),
     Guide(
-        **MARIADB,
-        section=MARIADB_ADOPTION,
+        page="how-to/mariadb.md#adopt-an-existing-server",
+        needs=MARIADB_NEEDS,
         setup=MARIADB_LAB
         + run("NODE1", "sh $FILES/existing-mariadb")
         + run("NODE1 wait", "mariadb -e 'CREATE DATABASE shop'"),
@@ -348,5 +381,5 @@ GUIDES = (
         cleanup=run("NODE1", "test -d /var/lib/existing/shop"),
     ),
     SHARED_DISK_DATABASE,
-    Guide(page="operations/quorum-disk-replacement.md", after=SHARED_DISK_DATABASE),
+    Guide(page="operations/disaster-recovery.md#replacing-or-repairing-the-quorum-disk", after=SHARED_DISK_DATABASE),
 )

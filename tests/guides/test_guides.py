@@ -21,8 +21,8 @@ def runner(pytestconfig):
 
 
 def guide_case(guide):
-    marks = pytest.mark.suite("services") if guide.path.stem == "quickstart" else ()
-    return pytest.param(guide, marks=marks, id=guide.path.stem)
+    marks = pytest.mark.suite("services") if guide.name == "quickstart" else ()
+    return pytest.param(guide, marks=marks, id=guide.name)
 
 
 @pytest.mark.parametrize("guide", [guide_case(guide) for guide in GUIDES])

@@ -15,31 +15,41 @@ pytestmark = pytest.mark.suite("unit")
 NOT_GUIDES = {
     "getting-started/installation.md",  # tests/systemd/packages/check_quickstart.py
     "getting-started/packaged-application.md",
-    "operations/ansible.md",
-    "how-to/mirrored-disk.md",
-    "how-to/volumes.md",
-    "operations/application-backups.md",  # tests/postgresql/applications
-    "operations/operations.md",
-    "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
+    "operations/configuration-as-code.md#ansible",
+    "how-to/volumes.md#mirrored-disk",
+    "how-to/volumes.md#volumes",
+    "operations/backup-and-restore.md#application-backups",  # tests/postgresql/applications
+    "operations/changes.md#long-running-operations",
+    # tests/systemd/test_patching.py: a lab must not update or reboot its host.
+    "operations/maintenance.md#patch-and-reboot-the-nodes",
     "operations/rolling-upgrade.md",
     # tests/postgresql has a module for each of these procedures.
-    "postgresql/adoption.md",
-    "postgresql/pgbouncer.md",
-    "postgresql/standby-cluster.md",
+    "postgresql/adoption.md#adopt-an-existing-postgresql-database",
+    "postgresql/clients.md#switchovers-without-client-errors-with-pgbouncer",
+    "postgresql/adoption.md#postgresql-standby-cluster",
 }
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
 script/test-machines cover."""
 
 POSTGRESQL_GUIDES = tuple(value for value in vars(postgresql).values() if isinstance(value, Guide))
 ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES + POSTGRESQL_GUIDES
-each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.path.stem)
+each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.name)
 
 
-def test_every_task_page_is_run():
+def test_every_task_is_run():
+    """Each block of commands on a task page belongs to a guide, or to a section that is listed as none."""
+    guides = [*ALL_GUIDES, *(Guide(page=page) for page in NOT_GUIDES)]
+    covered = {(guide.path, line) for guide in guides for line in command_lines(guide.text)}
     sections = ("getting-started", "how-to", "operations", "postgresql")
-    pages = {f"{name}/{path.name}" for name in sections for path in (DOCS / name).glob("*.md")}
+    pages = [path for name in sections for path in (DOCS / name).glob("*.md")]
+    blocks = {(path, line) for path in pages for line in command_lines(path.read_text())}
 
-    assert pages - NOT_GUIDES <= {guide.page for guide in ALL_GUIDES}
+    assert blocks
+    assert blocks - covered == set()
+
+
+def command_lines(text):
+    return [number for number, line in enumerate(text.splitlines(), 1) if line.strip() == "```sh"]
 
 
 @each_guide

@@ -5,7 +5,7 @@ The tests after the guide share one mirror, and each leaves it in sync. test_mix
 
 import pytest
 
-from tests.guides.catalog import DOCS
+from tests.docs.pages import text_at
 from tests.guides.markup import parse
 from tests.machines.forming import query, wait_witness_open
 from tests.machines.pair import wait_for
@@ -116,7 +116,7 @@ def test_unsuitable_disks_are_refused(pair):
 
 
 def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
-    for step in parse((DOCS / "how-to/mirrored-disk.md").read_text()):
+    for step in parse(text_at("how-to/volumes.md#mirrored-disk")):
         script = "\n".join(("set -e", "export CLUSSVC_WAIT=yes", *step.commands))
         for old, new in IN_THE_LAB.items():
             script = script.replace(old, new)

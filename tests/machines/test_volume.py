@@ -12,7 +12,7 @@ import click.testing
 import pytest
 
 from cluster_cli.main import main
-from tests.guides.catalog import DOCS
+from tests.docs.pages import text_at
 from tests.guides.markup import parse
 from tests.machines import memory_hog
 from tests.machines import test_mixed_failures as failures
@@ -267,7 +267,7 @@ def test_a_directory_becomes_a_logical_volume_that_outlives_its_group(nodes):
 
 
 def test_the_guide_works_as_written(nodes):
-    for step in parse((DOCS / "how-to/volumes.md").read_text()):
+    for step in parse(text_at("how-to/volumes.md#volumes")):
         script = "\n".join(("set -e", "export CLUSSVC_WAIT=yes", *step.commands))
         for old, new in IN_THE_LAB.items():
             script = script.replace(old, new)

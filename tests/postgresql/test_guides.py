@@ -13,7 +13,7 @@ NEW = os.environ.get("CLUSSVC_TEST_NEW_POSTGRESQL", "")
 IN_SYNC = run("NODE1 wait expect='(?s)(replica +streaming +yes.*){2}'", "cluster postgresql status SQL")
 
 MONITORING = Guide(
-    page="postgresql/monitoring.md",
+    page="postgresql/clients.md#monitor-postgresql-and-route-clients-by-lag",
     setup=new_lab("--cluster vm")
     + run(
         "NODE1 wait",
@@ -22,13 +22,13 @@ MONITORING = Guide(
     + run("NODE1", "cluster group SQL /online:NODE1 /wait:120"),
 )
 TLS = Guide(
-    page="postgresql/tls.md",
+    page="postgresql/clients.md#tls-for-databases",
     after=MONITORING,
     setup=run(NODES, "cd /srv/shared"),
     cleanup=run("NODE1 expect=/etc/postgresql/tls/node.key", "cluster /export:tls.yaml && cat tls.yaml"),
 )
 DURABILITY = Guide(
-    page="postgresql/durability.md",
+    page="postgresql/replication.md#choose-the-durability-of-commits",
     after=TLS,
     setup=IN_SYNC,
     cleanup=run(
@@ -38,12 +38,13 @@ DURABILITY = Guide(
     ),
 )
 SLOTS = Guide(
-    page="postgresql/slots.md",
+    page="postgresql/clients.md#keep-replication-slots-through-a-failover",
     after=DURABILITY,
     cleanup=run("NODE1", "cluster postgresql slot-drop SQL archive --force"),
 )
 BACKUPS = Guide(
     page="postgresql/backups.md",
+    until="postgresql-point-in-time-recovery",
     after=SLOTS,
     setup=IN_SYNC,
     substitutions={"/srv/backups": "/srv/shared/backups"},
@@ -64,7 +65,7 @@ needs_newer = pytest.mark.skipif(not NEW or PROGRAMS.parent.name == "18", reason
         pytest.param(BACKUPS, marks=needs_pgbackrest),
         pytest.param(UPGRADES, marks=[needs_pgbackrest, needs_newer]),
     ],
-    ids=lambda guide: guide.path.stem,
+    ids=lambda guide: guide.name,
 )
 def test_guide_works_as_written(runner, guide):  # noqa: F811
     runner.run(guide)

@@ -9,7 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from cluster_cli.lab.lab import NETWORK, REPOSITORY, Lab, signal_all
+from cluster_cli.lab.lab import NETWORK, Lab, signal_all
+from tests.docs.pages import text_at
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.metrics import METRICS_PORT, metric
 from tests.lab.replicated_database import Database
@@ -106,7 +107,7 @@ def test_the_documented_haproxy_configuration_routes_by_role_and_lag(database):
         target = f"host=127.0.0.1 port={port} user=postgres"
         return {on_client(database, f"{PROGRAMS}/psql", "-XAtc", "select inet_server_addr()", target) for _ in range(3)}
 
-    lab, page = database.lab, (REPOSITORY / "docs/postgresql/monitoring.md").read_text()
+    lab, page = database.lab, text_at("postgresql/clients.md#monitor-postgresql-and-route-clients-by-lag")
     (path := lab.directory / "haproxy.cfg").write_text(re.search("```haproxy\n(.*?)```", page, re.DOTALL)[1])
     with subprocess.Popen(lab.enter_client("haproxy", "-q", "-n", "50", "-f", str(path))) as haproxy:
         try:

@@ -13,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.lab import NETWORK, REPOSITORY, Lab
+from cluster_cli.lab.lab import NETWORK, Lab
+from tests.docs.pages import text_at
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import ADDRESS, Database
 from tests.waiting import wait_until
@@ -36,7 +37,7 @@ def running(lab, *words):
 
 
 def write_files(files):
-    page = (REPOSITORY / "docs/postgresql/pgbouncer.md").read_text()
+    page = text_at("postgresql/clients.md#switchovers-without-client-errors-with-pgbouncer")
     text = textwrap.dedent(re.search(r"```ini\n(.*?) *```", page, re.DOTALL)[1])
     text = text.replace("10.77.0.50", f"{ADDRESS} dbname=postgres").replace("/etc/pgbouncer", str(files))
     text += f"unix_socket_dir =\nlogfile = {files}/log\nclient_tls_sslmode = allow\n"

@@ -31,6 +31,7 @@ from tests.docs import test_examples as checks
 from tests.docs.pages import code_blocks, code_spans, prose
 from tests.guides import test_guides as guides
 from tests.guides.catalog import GUIDES, Guide
+from tests.guides.markup import parse
 from tests.guides.test_guides import runner  # noqa: F401 -- a fixture
 from tests.plugins.test_example import run_tests
 from tests.releases.released import PREVIOUS, released
@@ -182,12 +183,40 @@ def test_example_plug_in_passes_its_tests(old, tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+OLD_PAGES = {
+    "how-to/applications.md#scheduled-tasks": "how-to/scheduled-tasks.md",
+    "how-to/existing-services.md#taking-over-an-existing-service": "how-to/existing-services.md",
+    "how-to/existing-services.md#an-address-that-follows-a-healthy-daemon": "how-to/health-checks.md",
+    "how-to/existing-services.md#ocf-agents": "how-to/ocf-agents.md",
+    "how-to/load-balancing.md#parallel-groups-activeactive": "how-to/parallel-groups.md",
+    "how-to/other-servers.md#qemukvm-guests-and-live-migration": "how-to/virtual-machines.md",
+    "how-to/other-servers.md#distributed-transactions-two-phase-commit": "how-to/distributed-transactions.md",
+    "how-to/placement.md#restart-failover-and-failback-policies": "how-to/failback.md",
+    "how-to/placement.md#dependencies-between-groups-ordering-and-colocation": "how-to/group-dependencies.md",
+    "how-to/placement.md#capacity-priority-and-ni": "how-to/capacity.md",
+    "how-to/copied-files.md#replicating-configuration-files-checkpoints": "how-to/checkpoints.md",
+    "how-to/mariadb.md#mariadb-backups-and-point-in-time-recovery": "how-to/mariadb-backups.md",
+    "how-to/timing-profiles.md#recovery-times-rto": "how-to/recovery-times.md",
+    "how-to/networks.md#dns-names-and-kerberos": "how-to/dns-names.md",
+    "postgresql/backups.md#postgresql-point-in-time-recovery": "postgresql/restore.md",
+    "operations/monitoring.md#logs-events-and-availability": "operations/logs.md",
+    "operations/changes.md#moving-starting-and-stopping-groups": "operations/moving-groups.md",
+    "operations/changes.md#changing-properties": "operations/changing-properties.md",
+    "operations/deployments.md#deploy-from-ci": "operations/pipelines.md",
+    "operations/security.md#remote-administration-and-roles": "operations/remote-administration.md",
+    "operations/security.md#secrets-passwords-and-keys": "operations/secrets.md",
+    "operations/backup-and-restore.md#restore-tests": "operations/restore-tests.md",
+    "operations/disaster-recovery.md#replacing-or-repairing-the-quorum-disk": "operations/quorum-disk-replacement.md",
+}
+"""The sections of today's manual that were pages of their own in the previous release."""
+
+
 class OldGuide(Guide):
     """A guide with the text of the previous release, after the upgrade steps. Samples of output are not compared."""
 
     @property
     def path(self):
-        return released(PREVIOUS.commit) / "docs" / self.page
+        return released(PREVIOUS.commit) / "docs" / self.page.partition("#")[0]
 
     @property
     def text(self):
@@ -200,13 +229,28 @@ class OldGuide(Guide):
 @functools.cache
 def old_guide(guide):
     values = {field.name: getattr(guide, field.name) for field in fields(guide)}
-    return OldGuide(**values | {"after": guide.after and old_guide(guide.after)})
+    values["page"] = OLD_PAGES.get(guide.page, guide.page)
+    values["until"] = ""
+    values["after"] = guide.after and old_guide(guide.after)
+    return OldGuide(**values)
+
+
+def test_only_new_guides_have_no_page_in_the_previous_release():
+    missing = {guide.page for guide in GUIDES if not old_guide(guide).path.exists()}
+
+    assert missing == {"how-to/copied-files.md#copying-a-directory-without-a-shared-disk"}
+
+
+def test_every_guide_finds_its_sections_in_the_previous_release():
+    guides = [old_guide(guide) for guide in GUIDES]
+
+    assert all(parse(guide.text) for guide in guides if guide.path.exists())
 
 
 @pytest.mark.suite("releases")
 @pytest.mark.namespaces
 @pytest.mark.skipif(os.geteuid() != 0, reason="the lab needs root")
-@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.name)
 def test_guide_works_as_written(runner, guide):  # noqa: F811
     if not old_guide(guide).path.exists():
         pytest.skip("the previous release has no such page")

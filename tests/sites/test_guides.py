@@ -7,6 +7,6 @@ from tests.guides.test_guides import runner  # noqa: F401
 from tests.sites.guides import SITE_GUIDES
 
 
-@pytest.mark.parametrize("guide", SITE_GUIDES, ids=lambda guide: guide.path.stem)
+@pytest.mark.parametrize("guide", SITE_GUIDES, ids=lambda guide: guide.name)
 def test_guide_works_as_written(runner, guide):  # noqa: F811
     test_guides.test_guide_works_as_written(runner, guide)

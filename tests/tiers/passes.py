@@ -1,4 +1,4 @@
-"""The record of each suite's last whole pass, and its table in the manual.
+"""The record of each suite's last whole pass, and its table for readers.
 
 The record has one line per suite. Git merges it by keeping the lines of both sides, and the newest line counts.
 """
@@ -14,7 +14,7 @@ from pathlib import Path
 from tests.tiers.suites import SUITES
 
 RECORD = "tests/passes.jsonl"
-PAGE = "docs/reference/testing-status.md"
+PAGE = "tests/passes.md"
 _TABLE = re.compile(r"(?<=<!-- generated: passes -->\n).*?(?=<!-- end -->)", re.DOTALL)
 
 

@@ -1,1 +1,1 @@
-"""Comparison of imported configurations with Pacemaker's scheduler. See docs/reference/pacemaker-import.md."""
+"""Comparison of imported configurations with Pacemaker's scheduler. See docs/migration/from-pacemaker.md."""

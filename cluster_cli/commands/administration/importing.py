@@ -139,7 +139,7 @@ def _carry_out(plan: Plan, target: _Target, creates: bool) -> Screen:
 def _next_steps(plan: Plan) -> Iterator[str]:
     if isinstance(plan, SharesPlan):
         yield "The resources were created and are offline. Copy the data and the accounts to the group's disk first."
-        yield "Continue with the guide 'Import a file server' (how-to/import-file-server)."
+        yield "Continue with the guide 'Import a file server' (how-to/file-server)."
     elif not isinstance(plan, ImportPlan):
         yield "The groups were created and are offline. Start one with: cluster group start NAME"
     elif plan.groups:

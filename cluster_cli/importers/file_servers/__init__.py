@@ -1,4 +1,4 @@
-"""Import of smb.conf and /etc/exports (docs/how-to/import-file-server.md).
+"""Import of smb.conf and /etc/exports (docs/how-to/file-server.md).
 
 The import never grants access that the old server did not, and reports every line that it does not take over.
 """

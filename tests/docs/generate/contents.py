@@ -24,10 +24,23 @@ def _lines(entries: list, depth: int) -> Iterator[str]:
         yield from _lines(children, depth + 1)
 
 
+def _navigation() -> list:
+    return yaml.safe_load((ROOT / "mkdocs.yml").read_text())["nav"]
+
+
+def _text(entries: list) -> str:
+    return "\n".join(_lines(entries, depth=2)).replace("\n\n\n", "\n\n")
+
+
 def contents() -> str:
-    """Return the site's navigation, without the home page."""
-    _home, *sections = yaml.safe_load((ROOT / "mkdocs.yml").read_text())["nav"]
-    return "\n".join(_lines(sections, depth=2)).replace("\n\n\n", "\n\n")
+    """Return the site's navigation, without the home page and the section for developers."""
+    _home, *sections, _development = _navigation()
+    return _text(sections)
 
 
-PARTS = {"contents": contents}
+def developers_contents() -> str:
+    _home, *entries = _navigation()[-1]["Development"]
+    return _text(entries)
+
+
+PARTS = {"contents": contents, "developers' contents": developers_contents}

@@ -5,8 +5,7 @@ from tests.lab.domain_controller import PASSWORD, new_domain_lab
 
 GUIDES = (
     Guide(
-        page="how-to/dns-names.md",
-        section="Secure updates in Active Directory",
+        page="how-to/networks.md#secure-updates-in-active-directory",
         needs=(*DISK_NEEDS, "smbd", "samba", "winbindd", "kinit", "nsupdate"),
         setup=new_domain_lab("--nodes 2 --cluster loopback")
         + disks("files-disk")

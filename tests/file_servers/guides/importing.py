@@ -7,7 +7,7 @@ from tests.lab.domain_controller import new_domain_lab
 
 GUIDES = (
     on_quickstart(
-        "how-to/import-file-server.md",
+        "how-to/file-server.md#import-a-file-server",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "ganesha.nfsd", "nfs-ls", "rsync", "setfacl"),
         setup=run("NODE1", "truncate -s 64M /srv/shared/imported-files-disk"),
         substitutions={"/dev/disk/by-id/": "/srv/shared/imported-"}

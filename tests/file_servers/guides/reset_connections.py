@@ -2,4 +2,10 @@
 
 from tests.guides.catalog import Guide, new_lab
 
-GUIDES = (Guide(page="how-to/reset-connections.md", needs=("curl",), setup=new_lab("--cluster loopback")),)
+GUIDES = (
+    Guide(
+        page="how-to/networks.md#resetting-clients-connections-after-a-failover",
+        needs=("curl",),
+        setup=new_lab("--cluster loopback"),
+    ),
+)

@@ -28,7 +28,7 @@ _FILE_SERVER = (
 
 GUIDES = (
     Guide(
-        page="how-to/windows-clients.md",
+        page="how-to/file-server.md#share-features-and-samba-settings",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "mkfs.btrfs"),
         setup=_FILE_SERVER,
         substitutions={"-U anna": "-U anna%secret"},  # Nobody is there to answer a password prompt.

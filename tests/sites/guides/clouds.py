@@ -14,7 +14,7 @@ FAKE = f"{sys.executable} -m tests.sites.cloud.fake_ec2 10.77.1.11 10.77.2.12 10
 
 GUIDES = (
     Guide(
-        page="how-to/clouds.md",
+        page="how-to/clouds.md#nodes-on-virtual-machines-and-clouds",
         needs=("curl", BOTOCORE.origin if BOTOCORE else "the Python package botocore"),
         setup=run("host", f"unset ${{!AWS_@}}; export {EXPORTS}")
         + new_lab("--sites 1,1,1 --cluster vm")

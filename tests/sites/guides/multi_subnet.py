@@ -9,7 +9,7 @@ _ZONE = f'zone "example.com" {{ type primary; file "/var/lib/bind/example.com.db
 
 GUIDES = (
     Guide(
-        page="how-to/multi-subnet.md",
+        page="how-to/two-sites.md#multi-subnet-clusters",
         needs=("named", "dig", "curl", "psql", "/usr/lib/postgresql", "/usr/bin/python3"),
         setup=new_lab("--sites 2,1 --cluster loopback")
         + run("router", "sh $FILES/dns-server", f"echo '{_KEY} {_ZONE}' >/etc/bind/named.conf.local")

@@ -7,7 +7,7 @@ _INSTALL = " | install /dev/stdin /usr/local/bin/fence_ipmilan"
 
 GUIDES = (
     Guide(
-        page="how-to/two-machines.md",
+        page="how-to/quorum.md#two-node-clusters",
         needs=("/usr/sbin/fence_ipmilan",),
         setup=new_lab("--nodes 2 --cluster loopback")
         + run("NODE1", _AGENT.format(peer="NODE2") + _INSTALL)

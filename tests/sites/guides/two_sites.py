@@ -7,6 +7,7 @@ _SET = "echo 'CREDENTIAL' | cluster quorum set-witness witness://10.77.0.100 --c
 GUIDES = (
     Guide(
         page="how-to/two-sites.md",
+        until="multi-subnet-clusters",
         needs=("wirefilter", "curl", "psql", "/usr/lib/postgresql", "/usr/bin/python3"),
         setup=new_lab("--sites 2,2 --round-trip 50 --cluster vm")
         + run("client", "clussvc witness &")

@@ -1,6 +1,6 @@
 """HTTP server process of a Distributed Transaction Coordinator, in front of :mod:`.two_phase_commit`.
 
-It reads the resource's properties from CLUSSVC_SETTINGS. docs/how-to/distributed-transactions.md describes the API.
+It reads the resource's properties from CLUSSVC_SETTINGS. docs/how-to/other-servers.md describes the API.
 """
 
 from __future__ import annotations

@@ -98,5 +98,5 @@ def test_a_shared_set_is_tracked_for_each_use():
 
 
 def test_the_reference_lists_everything_that_is_ignored():
-    page = (Path(__file__).parents[4] / "docs/reference/pacemaker-import.md").read_text()
+    page = (Path(__file__).parents[4] / "docs/migration/from-pacemaker.md").read_text()
     assert [] == [name for each in IRRELEVANT for name in each.names.split() if f"`{name}`" not in page]
