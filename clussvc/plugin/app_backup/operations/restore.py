@@ -27,7 +27,7 @@ class RestoreState:
     group: str
     backup: str
     placement: list[tuple[Any, str]]
-    keeps_stopped: bool
+    keeps_stopped: bool = False
     has_fetched: bool = False
     """Whether the node may have files that the restore has read and not installed."""
     is_mixed: bool = False
