@@ -71,6 +71,11 @@ class Assessment:
         """The groups to list: neither instances, nor the cluster's default group while it is empty."""
         self._wanted = {each.group for each in config.resources.values() if each.persistent_state}
         self._wanted |= {parent for key in self._wanted if (parent := config.groups[key].instance_of) is not None}
+        self._partly_stopped = {
+            resource.group
+            for resource in config.resources.values()
+            if resource.enabled and not resource.persistent_state and not config.groups[resource.group].parallel
+        }
 
     @property
     def health(self) -> Health:
@@ -163,18 +168,18 @@ class Assessment:
         kind = "group" if len(wanted) == len(self.groups) else "started group"
         online = f"The only {kind} is online" if len(wanted) == 1 else f"All {len(wanted)} {kind}s are online"
         online = online if wanted else "No group is set to be online"
+        partly = [group.name for group in wanted if group.id in self._partly_stopped or self._lacks_instances(group)]
+        if partly:
+            online = f"{_names(partly)} {'is' if len(partly) == 1 else 'are'} only partly online"
         if not self.problems:
             return f"{online}."
         more = f" ({len(self.problems)} problems in all)" if self.problems[1:] else ""
-        if partly := [group.name for group, _ in troubled if self._lacks_instances(group)]:
-            verb = "is" if len(partly) == 1 else "are"
-            return f"{_names(partly)} {verb} only partly online, and {self.problems[0].summary}{more}."
-        return f"{online}, {'but' if wanted else 'and'} {self.problems[0].summary}{more}."
+        return f"{online}, {'but' if wanted and not partly else 'and'} {self.problems[0].summary}{more}."
 
     def _lacks_instances(self, group: Group) -> bool:
         """Return whether some instances of a parallel group have failed or are still starting."""
-        codes = {problem.code for problem in self.problems_of(group)}
-        return group.parallel and not codes.isdisjoint(("resource-failed", "group-starting"))
+        codes = ("resource-failed", "group-starting")
+        return group.parallel and any(problem.code in codes for problem in self.problems_of(group))
 
 
 def _names(names: Sequence[str]) -> str:

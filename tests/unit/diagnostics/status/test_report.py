@@ -281,3 +281,11 @@ def test_explanations_do_not_recommend_a_node_on_which_the_group_has_failed() ->
     assert "To fail back: cluster group move WEB NODE2" in failback
     first = explain_group(config, WEB, now_ms=NOW_MS).candidates[0]
     assert first.words.startswith("NODE1 may take it, but SITE has failed on NODE1 (the script cannot be read)")
+
+
+def test_headline_does_not_count_a_group_with_a_stopped_resource_as_online() -> None:
+    stopped = replace(resource("WORKER", "WEB"), state=ResourceState.OFFLINE, persistent_state=False)
+    found = report(cluster(group("WEB", 1), resource("SITE", "WEB"), stopped, group("SQL", 2), resource("APP", "SQL")))
+
+    assert states(found)["WEB"] == ("Partially Online", "ok")
+    assert found["headline"] == "WEB is only partly online."
