@@ -1,4 +1,4 @@
-"""``python -m benchmarks`` measures the published figures and writes them into README.md and docs/performance.md.
+"""``python -m benchmarks`` measures the published figures and writes them into the READMEs and docs/performance.md.
 
 It compares the products that are installed. ``script/benchmark`` runs it in a root that has the newest ones.
 """

@@ -1,7 +1,7 @@
 """Scalability benchmark with any size: ``python -m benchmarks.bulk SUBJECT...`` prints ratios beside their targets.
 
 It publishes nothing, and works in a tree that is being edited. ``python -m benchmarks --subject`` measures the figures
-of docs/performance.md, which describes the method. Needs root.
+of benchmarks/README.md, which describes the method. Needs root.
 """
 
 from __future__ import annotations

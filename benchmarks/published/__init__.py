@@ -1,1 +1,1 @@
-"""The figures of README.md and docs/performance.md: their plan, their measurement and their tables."""
+"""The figures of the READMEs and docs/performance.md: their plan, their measurement and their tables."""

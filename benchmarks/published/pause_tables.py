@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Sequence
 from typing import Final
 
-from benchmarks.pauses.faults import CRASH, CRASH_AFTER_PAUSE, SILENCES, TRACE, Fault, Kind
+from benchmarks.pauses.faults import CRASH, CRASH_AFTER_PAUSE, PAUSE, SILENCES, TRACE, Fault, Kind
 from benchmarks.published.markdown import (
     NOT_MEASURED,
     Results,
@@ -19,7 +19,7 @@ from benchmarks.published.markdown import (
 from benchmarks.published.results import Row
 
 PRODUCTS: Final = ("clussvc", "Pacemaker", "keepalived")
-SILENCE_LABELS: Final = {Kind.PAUSE: "Pause", Kind.MUTE: "All packets lost", Kind.CUT: "Link down"}
+SILENCE_LABELS: Final = {Kind.PAUSE: "Stall", Kind.MUTE: "All packets lost", Kind.CUT: "Link down"}
 SERVICES: Final = {
     "light-clussvc": "Web service",
     "postgresql": "PostgreSQL",
@@ -68,12 +68,13 @@ def silent_owner(results: Results) -> str:
     return markdown_table(("Outage of the slow program, s", *PRODUCTS), lines)
 
 
-def crashed_owner(results: Results) -> str:
+def stalls_and_crashes(results: Results) -> str:
     lines = []
     for label, subject, fault in (
-        ("Slow program", "slow", CRASH),
-        ("Web service", "light", CRASH),
-        (f"… soon after all machines paused for {CRASH_AFTER_PAUSE.length_s} s", "after-pause", CRASH_AFTER_PAUSE),
+        ("Slow program: node crashes", "slow", CRASH),
+        (f"Slow program: node stalls for {PAUSE.length_s} s", "slow", PAUSE),
+        (f"Web service: node stalls for {PAUSE.length_s} s", "light", PAUSE),
+        (f"Web service: crash after all stalled for {CRASH_AFTER_PAUSE.length_s} s", "after-pause", CRASH_AFTER_PAUSE),
     ):
         columns = [_trials(results, subject, product, fault) for product in PRODUCTS]
         lines.append([label, *map(_spread, columns), leases(columns[0])])
@@ -90,7 +91,7 @@ def trace(results: Results) -> str:
     }
     lines = []
     for index, fault in enumerate(TRACE):
-        label = "Crash" if fault == CRASH else f"Pause for {fault.length_s:.2f} s"
+        label = "Crash" if fault == CRASH else f"Stall for {fault.length_s:.2f} s"
         lines.append([label, *(_with_effect(rows[index : index + 1]) for rows in columns.values())])
     lines.append(["**Total**", *map(_total, columns.values())])
     lines.append(["Lease, ms", *map(leases, columns.values())])
@@ -124,4 +125,4 @@ def _prediction_cells(crashes: Sequence[Row]) -> list[str]:
     return [seconds(statistics.median(predictions_s)), _median(crashes), largest_error, f"{hits} of {len(crashes)}"]
 
 
-TABLES: Final = (silent_owner, crashed_owner, trace, predictions)
+TABLES: Final = (silent_owner, stalls_and_crashes, trace, predictions)

@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-PAGES: Final = ("README.md", "docs/performance.md")
+PAGES: Final = ("README.md", "docs/performance.md", "benchmarks/README.md")
 """The pages that get the figures."""
 CHART_LINK: Final = "images/outages.svg"
 CHART: Final = f"docs/{CHART_LINK}"

@@ -37,7 +37,7 @@ SERVICES: Final = {
     },
 }
 """For each service, the part that measures each product."""
-FAULTS: Final = {"crash": "node crashes", "pause": f"node pauses for {PAUSE.length_s} s"}
+FAULTS: Final = {"crash": "node crashes", "pause": f"node stalls for {PAUSE.length_s} s"}
 
 
 @dataclass(frozen=True, slots=True)

@@ -70,12 +70,12 @@ def method(_results: Results) -> str:
     """Return the part of the method that depends on the plan."""
     lease = (
         f"A cluster with a database or a disk has a lease of at least {AUTO_START_MS} ms. In the chart and in"
-        f" [Pauses and crashes](#pauses-and-crashes), `MinimumLease={AUTO_START_MS}` gives clussvc that timing without"
+        f" [Stalls and crashes](#stalls-and-crashes), `MinimumLease={AUTO_START_MS}` gives clussvc that timing without"
         " a database."
     )
     load = (
-        "Every measurement in the chart runs alone. In the partial faults, silences, traces, stalls and crashes after"
-        " a pause, all products run side by side, up to four clusters at a time."
+        "Every measurement in the chart runs alone. For the partial faults and the crash after a stall, all products"
+        " run side by side, up to four clusters at a time."
         " Four failovers that mostly wait for timeouts also run together: asynchronous and tuned Patroni, and Pacemaker"
         " with MariaDB or qdevice. The rest runs alone, unless its section says otherwise."
     )
@@ -118,7 +118,7 @@ def crashes(results: Results) -> str:
         "Tuned: keepalived, `advert_int 0.1`": "keepalived-tuned",
     }
     table = _outages(results, [(label, part, "crash") for label, part in parts.items()])
-    return f"{table}\n\n† Measured with the client of [Pauses and crashes](#pauses-and-crashes)."
+    return f"{table}\n\n† Measured with the client of [Stalls and crashes](#stalls-and-crashes)."
 
 
 def moves(results: Results) -> str:
@@ -127,7 +127,7 @@ def moves(results: Results) -> str:
 
 
 def databases(results: Results) -> str:
-    pause = f"PostgreSQL, primary pauses for {PAUSE.length_s} s"
+    pause = f"PostgreSQL, primary stalls for {PAUSE.length_s} s"
     lines = [
         ("PostgreSQL failover: clussvc, defaults", "postgresql", "crash"),
         ("PostgreSQL failover: Patroni, synchronous", "patroni-sync", "crash"),
@@ -159,7 +159,7 @@ def partial_faults(results: Results) -> str:
 
 def stalls(results: Results) -> str:
     lines = []
-    for fault, label in (("network", "The network stalls"), ("machines", "All machines pause")):
+    for fault, label in (("network", "The network stalls"), ("machines", "All machines stall")):
         for product, part in (("clussvc, profile `lan`", "stalls"), ("Pacemaker, defaults", "stalls-pacemaker")):
             rows = select(results, part, fault=fault)
             lines.append([label, product, *(_stall_cells(rows) if rows else [NOT_MEASURED])])

@@ -1,6 +1,6 @@
 """Ageing benchmark. Run ``python -m benchmarks.years``; it exits with 1 if a target is missed.
 
-The method is described in docs/performance.md. Needs root, a C compiler, curl, PostgreSQL with pgBackRest, and MariaDB
+The method is described in benchmarks/README.md. Needs root, a C compiler, curl, PostgreSQL with pgBackRest, and MariaDB
 with mariadb-backup. The host's clock is not changed.
 """
 

@@ -39,6 +39,8 @@ def root(tmp_path):
     (root / "docs").mkdir(parents=True)
     (root / "README.md").write_text(PAGE.format("summary"))
     (root / "docs/performance.md").write_text(PAGE.format("conditions"))
+    (root / "benchmarks").mkdir()
+    (root / "benchmarks/README.md").write_text(PAGE.format("planner"))
     (root / ".gitignore").write_text(f"{RESULTS}\n")
     subprocess.run(["git", "init", "-q"], cwd=root, check=True)
     commit(root)
