@@ -12,9 +12,10 @@ import pytest
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.commands.services.running import STATUS_KILLED
 from cluster_cli.lab.cluster import run_cli
-from cluster_cli.lab.lab import REPOSITORY, Lab, environment
+from cluster_cli.lab.lab import Lab, environment
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.docs.pages import text_at
 from tests.waiting import wait_until
 
 COMMANDS = {
@@ -91,7 +92,7 @@ def test_the_stop_is_clean_and_the_kill_is_reported(running, directory, tmp_path
 
 def nut_files(directory, server, role):
     """Return NUT's files with the manual's settings. A marker file stands for the power-off."""
-    page = (REPOSITORY / "docs/operations/maintenance.md").read_text().partition("## Power off with a UPS")[2]
+    page = text_at("operations/maintenance.md#power-off-with-a-ups")
     script, monitor, driver = map(textwrap.dedent, re.findall(r"```\w+\n(.*?) *```", page, re.DOTALL))
     stop, power_off = script.strip().rsplit("\n", 1)
     assert power_off == "systemctl poweroff"
