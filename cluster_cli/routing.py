@@ -1,8 +1,8 @@
 """Decides whether a command line has the cluster.exe syntax or is a Linux-style command (:mod:`cluster_cli.verbs`).
 
-The words alone decide, before either parser runs. A line with a slash option is cluster.exe. Any other line that begins
-with a command is that command, whether or not its arguments are valid. What remains, such as ``group WEB``, is
-cluster.exe again.
+The words alone decide, before anything runs. A line with a slash option is cluster.exe. Any other line that begins
+with a command is that command, whether or not its arguments are valid. What remains is cluster.exe again if it is valid
+there, such as ``group WEB``, or names an action of that syntax. All other lines are mistakes of the Linux style.
 """
 
 from __future__ import annotations
@@ -12,17 +12,18 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.model.reports import Report
+from clussvc.model.user_input.text import DASHES
 from cluster_cli import streams
 from cluster_cli.cluster_exe import derived, execution
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.cluster_exe.spec import ObjectSpec
-from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, keyword_of, parse
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, keyword_of, object_in, parse
+from cluster_cli.cluster_exe.wording import has_slash
 from cluster_cli.commands import is_derived
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs.words import Words, has_slash_option, split_words
 
-_WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
-"""Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
-_HELP: Final = (("--help",), ("-h",))
+_HELP: Final = frozenset({"--help", "-h"})
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
@@ -34,16 +35,18 @@ def is_linux_style(args: Sequence[str]) -> bool:
     line = split_words(args)
     if has_slash_option(line):
         return False
-    if not line.path:
-        return line.rest in (*_HELP, ("help",))
-    spec = OBJECT_KEYWORDS.get(line.path[0])
-    if line.command is not None:
-        return spec is None or len(line.path) > 1 or _has_linux_option(line, spec)
-    if line.rest in _HELP:
+    if not args or line.rest[:1] == ("help",) or _HELP.intersection(line.before_separator):
         return True
-    if is_derived(line.path[0]):
-        return not _is_derived_action(line, args)
-    return spec is None
+    words = grammar_words(args)
+    if line.path:
+        spec = OBJECT_KEYWORDS.get(line.path[0])
+        if line.command is not None and (spec is None or len(line.path) > 1 or _has_linux_option(line, spec)):
+            return True
+        if is_derived(line.path[0]):
+            return not _is_derived_action(line, words)
+        if spec is None:
+            return True
+    return not (_is_accepted(words) or has_slash(words) or _names_action(words))
 
 
 def _is_object_with_slash_option(args: Sequence[str]) -> bool:
@@ -69,16 +72,25 @@ def _has_linux_option(line: Words, spec: ObjectSpec) -> bool:
         after = at + (2 if declared[name].kind and name == word else 1)
         if spec.option(keyword_of(name)) is None or (words[after:] and not is_option(words[after])):
             return True
-    return not {"--help", "-h", "--"}.isdisjoint(line.rest)
+    return "--" in line.rest
 
 
-def _is_derived_action(line: Words, args: Sequence[str]) -> bool:
-    """Return whether a subject without a verb stands alone, or has a cluster.exe action as in ``token --list``."""
-    if grammar_words(args) in (line.path, (*line.path, "--help")):
-        return True
+def _is_derived_action(line: Words, words: tuple[str, ...]) -> bool:
+    """Return whether a subject without a verb is complete alone, or has a cluster.exe action as in ``token --list``."""
     spec = derived.object_of(line.path[0])
+    if words == line.path:
+        default = next(iter(commands_of(line.path[0]).values()))
+        return not any(parameter.required for parameter in default.parameters)
     options = (spec.option(keyword_of(word)) for word in line.before_separator if is_option(word))
     return any(option and option.command for option in options)
+
+
+def _names_action(words: Sequence[str]) -> bool:
+    """Return whether the line has an action of cluster.exe after a dash, such as ``--online``, or a pasted dash."""
+    spec = object_in(words)
+    options = (spec.option(keyword_of(word)) for word in words if is_option(word))
+    has_typographic_dash = any(word[1:] and word[0] in DASHES for word in words)
+    return has_typographic_dash or any(option and not option.modifier for option in options)
 
 
 def grammar_words(args: Sequence[str]) -> tuple[str, ...]:
@@ -104,24 +116,13 @@ def _is_accepted(words: Sequence[str]) -> bool:
 
 def run_linux_style(args: Sequence[str]) -> int:
     """Run a Linux-style command, and return its exit code."""
-    from cluster_cli.verbs import errors, program
+    from cluster_cli.verbs import program
 
-    line = program.split(args)
-    if line.rest and not line.is_complete:
-        from clussvc.model.security.secrets import masked_text
-        from cluster_cli.verbs import mistakes
-
-        if message := mistakes.of_missing_verb(line):
-            errors.print_failure(masked_text(message))
-            return errors.ExitCode.USAGE
     return program.run(args)
 
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
-    has_options = any(is_option(word) and word.startswith("/") for word in words)
-    if words[:1] == ("help",) and not has_options:
-        return run_linux_style([*words[1:], "--help"])
     as_data = output in ("json", "yaml")
 
     def on_failure(report: Report) -> int | None:
@@ -132,31 +133,29 @@ def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: s
         json=as_data,
         socket_path=socket_path,
         yaml=output == "yaml",
-        on_failure=None if has_options else on_failure,
+        on_failure=None if has_slash(words) else on_failure,
     )
 
 
 def _answer_mistake(words: Sequence[str], report: Report, *, as_data: bool) -> int | None:
     """Word the error of a line that looks like a mistyped command, and return the exit code; None for any other.
 
-    Nothing is run again. A valid cluster.exe line keeps its exit code, which a script may test.
+    Nothing is run again. The line keeps its exit code, which a script may test, unless its cluster is a keyword.
     """
     from clussvc.model.security.secrets import masked_text
-    from cluster_cli.verbs import errors, mistakes
+    from cluster_cli.verbs import errors, guesses, mistakes
 
-    accepted = _is_accepted(words)
-    message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
+    message, exit_code = "", execution.exit_code(report.status)
+    if report.code == "unknown-cluster":
+        message = mistakes.of_unknown_cluster(words)
+        if message and guesses.is_keyword(words[0]):
+            exit_code = errors.ExitCode.USAGE
+    elif report.code.endswith("-not-found") and (advice := mistakes.for_missing_object(words)):
+        message = f"{report.message} {advice}"
     if not message:
-        if words and words[0] in _WITH_ONE_LINE_ERRORS:
-            message = report.message
-        elif not accepted:
-            message = masked_text(mistakes.of_unknown_command(words))
-        if as_data or not message:
-            return None
-        errors.print_failure(message)
-        return execution.exit_code(report.status)
+        return None
     if as_data:
         streams.print_error(f"Note: {masked_text(message)}")
         return None
     errors.print_failure(masked_text(message))
-    return execution.exit_code(report.status) if accepted else errors.ExitCode.USAGE
+    return exit_code

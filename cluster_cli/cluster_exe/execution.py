@@ -28,6 +28,7 @@ from cluster_cli.cluster_exe.properties import with_files_read
 from cluster_cli.cluster_exe.spec import Invocation, declared_command
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
+from cluster_cli.cluster_exe.wording import Wording
 from cluster_cli.commands.services import running
 from cluster_cli.output import render
 from cluster_cli.session import ProgramSession
@@ -70,11 +71,13 @@ def execute(
     ``on_failure`` may report a failure in its own way, and then returns the exit code.
     """
 
+    wording = Wording(args)
+
     def show(found: screen.Screen | Report) -> int:
         code = on_failure(found) if on_failure and isinstance(found, Report) else None
         if code is not None:
             return code
-        return _show(found, as_yaml if yaml else render.as_json if json else None)
+        return _show(found, wording, as_yaml if yaml else render.as_json if json else None)
 
     try:
         invocation = parse(args)
@@ -82,7 +85,7 @@ def execute(
         from clussvc.model.security.secrets import masked_text
 
         where = "" if problem.object == "cluster" else f" {problem.object}"
-        hint = f"'cluster{where} /?' shows the syntax."
+        hint = f"'cluster{where} {'/?' if wording.is_windows else '--help'}' shows the syntax."
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
     sessions = [ProgramSession(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
@@ -94,7 +97,7 @@ def execute(
             )
             return 0
         invocation = with_secrets(invocation)
-        return show(_run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions))
+        return show(_run_on_several(invocation, sessions, wording) if sessions[1:] else _outcome(invocation, *sessions))
     except CommandFailed as failed:
         return show(failed.report)
     except BrokenPipeError:
@@ -106,7 +109,7 @@ def execute(
     finally:
         for session in sessions:
             for note in session.notes:
-                text = messages.render(note, messages.Syntax.CLUSTER_EXE)
+                text = wording.sentence(note)
                 streams.print_error(f"Note on {session.target}: {text}" if sessions[1:] else f"Note: {text}")
             session.close()
 
@@ -154,7 +157,7 @@ def with_outcome_advice(report: Report, request: str) -> Report:
     return replace(report, message=messages.Message(template, problem=report.message, command=command, request=request))
 
 
-def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> screen.Screen | Report:
+def _run_on_several(invocation: Invocation, sessions: Sequence[Session], wording: Wording) -> screen.Screen | Report:
     """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
     if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
         return Report(code="bad-syntax", status=BAD_SYNTAX, message="Run this command on one cluster at a time.")
@@ -164,7 +167,7 @@ def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> scre
             session.print_progress(f"=== {session.target} ===")
         found = _outcome(replace(invocation, cluster=session.target), session)
         if not session.json:
-            _show(found, None)
+            _show(found, wording, None)
         data[session.target], status = outcome_data(found), status or found.status
     return screen.Screen(text="", data=data, status=status)
 
@@ -234,15 +237,13 @@ def _general_usage() -> str:
     return usage(None) + "\n\n" + usage(OBJECT_KEYWORDS["cluster"])
 
 
-def _show(found: screen.Screen | Report, formatter: Callable[[object], str] | None) -> int:
+def _show(found: screen.Screen | Report, wording: Wording, formatter: Callable[[object], str] | None) -> int:
     if formatter:
         print(formatter(outcome_data(found)), flush=True)
     elif isinstance(found, Report):
-        is_labelled = render.labelled_lines(found.message)
-        message = found.message if is_labelled else messages.render(found, messages.Syntax.CLUSTER_EXE)
-        streams.print_error(render.failure(found.status, message))
+        streams.print_error(wording.failure(found.status, found.message))
     elif found.text or found.failure:  # A successful change may print nothing.
-        failure = found.failure and render.failure(found.status, found.failure)
+        failure = found.failure and wording.failure(found.status, found.failure)
         print(screen.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)
     return exit_code(found.status)
 

@@ -182,6 +182,11 @@ def _take_object(rest: list[str]) -> ObjectSpec | None:
     return spec
 
 
+def object_in(args: Sequence[str]) -> ObjectSpec:
+    """Return the object that a line names, after the cluster's name if it has one. The line need not be valid."""
+    return _take_object([*args[:1]]) or _take_object([*args[1:2]]) or CLUSTER
+
+
 def is_option(arg: str) -> bool:
     """Return whether a word is an option. A path has a dot or a second slash before any ``:`` or ``=``."""
     return len(arg) > 1 and arg[0] in "/-" and not _PATH.match(arg)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.resources.manifests import BUILT_IN, PACKAGES
+from cluster_cli.commands import details
 
 
 class Subject(NamedTuple):
@@ -22,70 +23,93 @@ class Subject(NamedTuple):
     help: str
     default_verb: str = ""
     """The command that runs if no verb follows."""
+    details: str = ""
+    """The end of its help: examples, and the commands with which it is easily confused."""
 
 
 def _subject_of(manifest: Manifest) -> Subject:
     return Subject(f"{manifest.package}.commands", manifest.help)
 
 
+_PACKAGED: Final = {manifest.word: _subject_of(manifest) for manifest in BUILT_IN}
+_USUAL_PACKAGES: Final = ("postgresql", "mariadb", "mirror", "volume", "file-server", "task")
+
+EVERY_DAY: Final = "Every day"
+MORE: Final = "More"
+"""The section that only ``cluster --help --all`` shows."""
+
 SECTIONS: Final = {
-    "Getting started": {
+    EVERY_DAY: {
+        "status": Subject("diagnosis.status", "Show the health of the cluster or of one group."),
+        "events": Subject("diagnosis.events", "Show the event history (audit trail).", details=details.EVENTS),
+        "explain": Subject("diagnosis.insight", "Explain an object's current or past state."),
+        "deploy": Subject(
+            "rollouts.deployment",
+            "Roll out a YAML file or a property; show the history; roll back.",
+            "apply",
+            details.DEPLOY,
+        ),
+        "group": Subject("services.group", "Create, start, stop, move and configure groups.", details=details.GROUP),
+        "resource": Subject(
+            "services.resource", "Create, start, stop and configure resources.", details=details.RESOURCE
+        ),
+        "node": Subject("nodes.node", "Add, drain, stop, fence and remove nodes.", details=details.NODE),
+    },
+    "Set up": {
         "create": Subject("nodes.setup", "Create a cluster."),
         "join": Subject("nodes.setup", "Make this machine a node of a cluster."),
-        "status": Subject("diagnosis.status", "Show the health of the cluster or of one group."),
-        "deploy": Subject(
-            "rollouts.deployment", "Roll out a YAML file or a property; show the history; roll back.", "apply"
-        ),
         "template": Subject("services.types", "Show the templates, each of which creates a whole service."),
-        "group": Subject("services.group", "Create, start, stop, move and configure groups."),
-        "resource": Subject("services.resource", "Create, start, stop and configure resources."),
-        "node": Subject("nodes.node", "Add, drain, stop, fence and remove nodes."),
+        "config": Subject(
+            "administration.configuration",
+            "Configure the cluster; export, apply, undo and back up.",
+            details=details.CONFIG,
+        ),
+        "quorum": Subject("nodes.quorum", "Show and change how the cluster decides which nodes may run."),
+        "fence": Subject("nodes.fence", "Create and test fence devices (STONITH).", details=details.FENCING),
+        "network": Subject("nodes.network", "Show and configure the networks between the nodes."),
+        "notification": Subject(
+            "administration.notification", "Configure and test alerts by mail, web hook or program."
+        ),
         "console": Subject("administration.access", "Print a sign-in link for the web console."),
     },
-    "Finding a cause": {
-        "explain": Subject("diagnosis.insight", "Explain an object's current or past state."),
-        "events": Subject("diagnosis.events", "Show the event history (audit trail)."),
-        "log": Subject("diagnosis.logs", "Read and collect the service logs of all nodes."),
+    "Services": {
+        **{word: _PACKAGED[word] for word in _USUAL_PACKAGES},
+        "nlb": Subject("services.nlb", "Balance the clients of one address over several nodes.", details=details.NLB),
+    },
+    "Maintain": {
+        "validate": Subject("diagnosis.validate", "Check for faults and weaknesses, without disruption."),
+        "simulate": Subject("diagnosis.insight", "Show what the cluster would do after an event."),
+        "maintenance": Subject(
+            "services.maintenance",
+            "Turn automatic restarts and failovers off for a while.",
+            details=details.MAINTENANCE,
+        ),
+        "patch": Subject("rollouts.patching", "Update and reboot the nodes, one at a time.", "run", details.UPDATES),
+        "upgrade": Subject("nodes.cluster", "Follow and finish a rolling upgrade.", details=details.UPDATES),
+        "operation": Subject(
+            "administration.operation", "Follow and cancel restores, upgrades and other long operations."
+        ),
+        "start": Subject("nodes.whole_cluster", "Start all nodes."),
+        "stop": Subject("nodes.whole_cluster", "Stop all groups, then all nodes."),
+    },
+    MORE: {
+        "log": Subject("diagnosis.logs", "Read and collect the service logs of all nodes.", details=details.LOG),
         "monitor": Subject("diagnosis.insight", "Watch groups and events live."),
         "diagnose": Subject("diagnosis.validate", "Search the history and the logs for known failure patterns."),
         "availability": Subject("diagnosis.availability", "Show uptime and outages."),
         "outcome": Subject("nodes.cluster", "Show the outcome of a change whose answer was lost."),
         "lookup": Subject("diagnosis.lookup", "Show the meaning of a code, an event or an exit code."),
-    },
-    "Configuration": {
-        "config": Subject("administration.configuration", "Configure the cluster; export, apply, undo and back up."),
-        "quorum": Subject("nodes.quorum", "Show and change how the cluster decides which nodes may run."),
-        "fence": Subject("nodes.fence", "Create and test fence devices (STONITH)."),
-        "self-fence": Subject("nodes.self_fence", "Let nodes reset themselves by watchdog or sysrq."),
-        "network": Subject("nodes.network", "Show and configure the networks between the nodes."),
-        "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
-        "nlb": Subject("services.nlb", "Balance the clients of one address over several nodes."),
-        "notification": Subject(
-            "administration.notification", "Configure and test alerts by mail, web hook or program."
+        "self-fence": Subject(
+            "nodes.self_fence", "Let nodes reset themselves by watchdog or sysrq.", details=details.FENCING
         ),
+        "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
         "type": Subject("services.types", "Show, register and test resource types."),
         "rename": Subject("nodes.cluster", "Rename the cluster."),
-    },
-    "Databases and storage": {manifest.word: _subject_of(manifest) for manifest in BUILT_IN},
-    "Maintenance": {
-        "maintenance": Subject("services.maintenance", "Suspend automatic restarts and failovers."),
-        "operation": Subject(
-            "administration.operation", "Follow and cancel restores, upgrades and other long operations."
-        ),
-        "patch": Subject("rollouts.patching", "Update and reboot the nodes, one at a time.", "run"),
+        **{word: subject for word, subject in _PACKAGED.items() if word not in _USUAL_PACKAGES},
         "rebalance": Subject("services.maintenance", "Move running groups to better nodes."),
-        "stop": Subject("nodes.whole_cluster", "Stop all groups, then all nodes."),
-        "start": Subject("nodes.whole_cluster", "Start all nodes."),
-        "upgrade": Subject("nodes.cluster", "Follow and finish a rolling upgrade."),
         "version": Subject("nodes.cluster", "Show the version and the functional level."),
-    },
-    "Testing": {
-        "validate": Subject("diagnosis.validate", "Check for faults and weaknesses, without disruption."),
         "validate-timing": Subject("diagnosis.insight", "Measure heartbeat delays, and recommend a timing profile."),
-        "simulate": Subject("diagnosis.insight", "Show what the cluster would do after an event."),
         "stress": Subject("diagnosis.stress", "Fail, restart and move groups, and report the recovery times."),
-    },
-    "Access": {
         "address": Subject("nodes.address", "Give the cluster an address and a name that survive a failover."),
         "certificate": Subject("administration.access", "Issue and revoke certificates for remote administration."),
         "session": Subject("administration.access", "List and end the sessions of the web console."),

@@ -1,4 +1,4 @@
-"""Other words for commands, mostly those of systemctl, kubectl, docker and pcs."""
+"""Other words for commands, mostly those of systemctl, kubectl, docker, pcs and patronictl."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _SUBJECTS: Final = {
     "stonith": "fence",
     "property": "config",
 }
-_VERBS: Final = {
+VERBS: Final = {
     "list": "ls",
     "show": "status describe inspect",
     "status": "show",
@@ -42,10 +42,11 @@ _VERBS: Final = {
 }
 """The aliases of each verb. They apply to a subject that has the verb, and no command with the alias as its name."""
 
-_FIRST_WORDS: Final = {
+FIRST_WORDS: Final = {
     "ps": "resource list",
     "list-units": "resource list",
     "health": "status",
+    "reload": "resource reload",
     "is-active": "status --check-online",
     "diff": "config apply --dry-run",
     **{word: f"config {word}" for word in ("apply", "undo")},
@@ -61,7 +62,7 @@ _VERB_FIRST: Final = ("group", "resource", "node", "network", "fence", "type", "
 def is_reserved(word: str) -> bool:
     """Return whether a first word has a built-in meaning, so that no package can use it."""
     return any(
-        word in words for words in (SUBJECTS, OBJECT_KEYWORDS, _SUBJECTS, _FIRST_WORDS, ("logs", "start", "stop"))
+        word in words for words in (SUBJECTS, OBJECT_KEYWORDS, _SUBJECTS, FIRST_WORDS, ("logs", "start", "stop"))
     )
 
 
@@ -69,6 +70,8 @@ def expand(words: Sequence[str]) -> tuple[str, ...]:
     """Return a command line with the command's own words."""
     first, second = (*words, "", "")[:2]
     subject = _SUBJECTS.get(second, second)
+    if first == "cluster" and second[:1].isalpha():  # As in pcs.
+        return expand([*itertools.dropwhile(lambda word: word == "cluster", words)])
     if first == "deploy":
         return _with_deploy_verb(words[1:])
     if (
@@ -76,9 +79,9 @@ def expand(words: Sequence[str]) -> tuple[str, ...]:
         and first not in ("explain", "simulate")
         and _SUBJECTS.get(first, first) not in _VERB_FIRST
     ):
-        verb = _verb(subject, "list" if first == "get" else first)
+        verb = verb_of(subject, "list" if first == "get" else first)
         words = (subject, verb, *words[2:]) if verb else words
-    elif first == "logs" and not _verb("log", second):
+    elif first == "logs" and not verb_of("log", second):
         words = ("resource", *words) if second else ("log", "show")
     elif first == "patch" and second[:1] in ("", "-") and second not in ("--help", "-h"):
         words = ("patch", "run", *words[1:])
@@ -90,8 +93,10 @@ def expand(words: Sequence[str]) -> tuple[str, ...]:
         words = ("group", *(word for word in words if word != "--now"))
     elif first in ("start", "stop") and second and not second.startswith("-"):
         words = ("group", *words)
-    elif first in _FIRST_WORDS:
-        words = (*_FIRST_WORDS[first].split(), *words[1:])
+    elif first == "history" and not second:  # As in patronictl.
+        words = ("events", "list")
+    elif first in FIRST_WORDS:
+        words = (*FIRST_WORDS[first].split(), *words[1:])
     return _with_own_verb(words) if words else ()
 
 
@@ -114,11 +119,11 @@ def _with_deploy_verb(words: Sequence[str]) -> tuple[str, ...]:
 
 def _with_own_verb(words: Sequence[str]) -> tuple[str, ...]:
     subject, rest = _SUBJECTS.get(words[0], words[0]), words[2:]
-    verb = _verb(subject, words[1]) if words[1:] else ""
+    verb = verb_of(subject, words[1]) if words[1:] else ""
     if not verb:
         return (words[0] if words[0] in OBJECT_KEYWORDS or subject not in SUBJECTS else subject, *words[1:])
     if verb == "show" and (not rest or rest[0].startswith("-")) and not {"--", "--help", "-h"} & {*rest}:
-        verb = _verb(subject, "list") or verb  # Without a name, all objects are shown.
+        verb = verb_of(subject, "list") or verb  # Without a name, all objects are shown.
     if (subject, verb) == ("config", "apply"):
         rest = [word for word in rest if word != "-f"]
     return (subject, verb, *rest)
@@ -130,7 +135,7 @@ def subject_of(word: str) -> str:
     return subject if find_subject(subject) else ""
 
 
-def _verb(subject: str, word: str) -> str:
+def verb_of(subject: str, word: str) -> str:
     """Return the subject's verb that a word stands for, or an empty string."""
     verbs = [path[1] for path in commands_of(subject) if path[1:]]
-    return word if word in verbs else next((verb for verb in verbs if word in _VERBS.get(verb, "").split()), "")
+    return word if word in verbs else next((verb for verb in verbs if word in VERBS.get(verb, "").split()), "")

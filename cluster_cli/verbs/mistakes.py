@@ -1,102 +1,86 @@
-"""Advice for a line that failed in the cluster.exe syntax and was probably meant as a Linux-style command."""
+"""The errors for lines that are no commands, with the commands that were probably meant."""
 
 from __future__ import annotations
 
-import contextlib
-import re
-import shlex
-from collections.abc import Iterable, Sequence
-from difflib import get_close_matches
-from typing import Final
+from collections.abc import Sequence
 
-import click
-
-from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
+from clussvc.model.reports import Report
+from clussvc.plugin.commands.declaration import Command
 from cluster_cli.cluster_exe.syntax import NO_NODE_RENAME
-from cluster_cli.commands import SUBJECTS
-from cluster_cli.commands.catalogue import commands_of
-from cluster_cli.verbs import program
-
-_OTHER_WORDS: Final = {
-    "shutdown": "stop --all",
-    "startup": "start --all",
-    "enable": "group start",
-    "disable": "group stop",
-    "reload": "group restart",
-    "constraint": "group dependencies",
-    **dict.fromkeys(("is-enabled", "is-failed"), "status"),
-    **dict.fromkeys(("cat", "edit"), "config export"),
-}
-"""First words that people try, with the commands that they probably mean."""
+from cluster_cli.verbs import aliases, guesses, vocabulary
+from cluster_cli.verbs.words import Words, split_words
 
 
-def of_refused_line(words: Sequence[str]) -> str:
-    """Return the error for a line that neither syntax accepts, or an empty string if it resembles no command."""
-    line = program.split(words)
+def of_unknown_command(line: Words) -> str:
+    """Return the error for a line whose first word is no subject, or whose second word is not one of its verbs."""
+    meant = guesses.commands_meant((*line.path, *line.rest))
+    word = line.rest[0].partition("=")[0]
     if not line.path:
-        meant = _first_word_meant(line.rest)
-        return f"There is no command {line.rest[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
-    if line.rest and line.rest[0].startswith("-") and (missing := of_missing_verb(line)):
-        return missing
-    if not isinstance(line.command, click.Group) or not line.rest[1:]:
-        return ""
-    subject, verbs, (first, second) = line.command.name or "", line.command.commands, line.rest[:2]
-    if subject == "node" and first == "rename":
+        return _with_advice(f"There is no command {word!r}", meant)
+    subject = aliases.subject_of(line.path[0])
+    if (subject, word) == ("node", "rename"):
         return NO_NODE_RENAME
-    if second in verbs and second != "list":
-        # Further words are not repeated, because they may be secrets.
-        name = f'"{first}"' if " " in first else first
-        meant = f"cluster {subject} {second} {name}{' ...' if line.rest[2:] else ''}"
-        return f"The command goes before the name; did you mean '{meant}'?"
-    near = _closest(first, verbs)
-    return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {subject} {near}'?" if near else ""
+    if line.rest[1:] and aliases.verb_of(subject, line.rest[1]) and not guesses.is_keyword(word):
+        return _with_advice("The command goes before the name", meant, subject)
+    return _with_advice(f"'cluster {subject}' has no command {word!r}", meant, subject)
 
 
-def of_unknown_command(words: Sequence[str]) -> str:
-    """Return the error for an unknown first word, unless it looks like a cluster's name before an object."""
-    is_verb = bool(words) and re.fullmatch("[a-z][a-z-]*", words[0])
-    if not is_verb or program.split(words).path or any(_closest(word, OBJECT_KEYWORDS) for word in words[:2]):
+def of_unknown_cluster(words: Sequence[str]) -> str:
+    """Return the error for a line whose first word was taken for a cluster, unless it was probably meant as one."""
+    names = guesses.leading_words(words)
+    if not names or not names[0].replace("-", "").isalpha():
         return ""
-    return f"There is no command {words[0]!r}. 'cluster --help' lists the commands."
-
-
-def of_missing_verb(line: program.Line) -> str:
-    """Return the error for a query that lacks only its ``list`` or ``show``, or an empty string."""
-    verb = _omitted_verb(line)
-    meant = shlex.join(("cluster", *line.path, verb, *line.rest))
-    return f"'cluster {line.path[0]}' needs a command; did you mean '{meant}'?" if verb else ""
-
-
-def _omitted_verb(line: program.Line) -> str:
-    """Return the query that would accept the rest of the line, unless the line has a mistyped command instead."""
-    verbs = line.command.commands if line.path and isinstance(line.command, click.Group) else {}
-    if {"-h", "--help"} & {*line.rest} or (line.rest and (line.rest[0] == "help" or _closest(line.rest[0], verbs))):
+    meant = guesses.commands_meant(names if guesses.is_keyword(names[0]) else names[:1])
+    if names[1:] and not meant:
         return ""
-    for verb in (each for each in ("list", "show") if each in verbs):
-        with contextlib.suppress(click.ClickException):
-            program.parameters((*line.path, verb, *line.rest))
-            return verb
-    return ""
+    return _with_advice(f"There is no command or cluster {names[0]!r}", meant)
 
 
-def of_failed_line(words: Sequence[str], code: str) -> str:
-    """Return the error for a line whose unknown cluster is probably a mistyped command, or an empty string."""
-    meant = _first_word_meant(words) if code == "unknown-cluster" and not program.split(words).path else ""
-    return f"There is no command or cluster {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
+def for_missing_object(words: Sequence[str]) -> str:
+    """Return the advice for ``SUBJECT NAME`` without such an object, if one of the two words is a verb."""
+    line = split_words(words)
+    if line.command or not line.path:
+        return ""
+    own = f"{aliases.subject_of(line.path[0])} "
+    meant = guesses.commands_meant((*line.path, *line.rest))
+    return _question([text for text in meant if not text.startswith((f"{own}show", f"{own}status", f"{own}--help"))])
 
 
-def _first_word_meant(words: Sequence[str]) -> str:
-    """Return the command that a line with an unknown first word probably means, or an empty string."""
-    first, second = (*words, "", "")[:2]
-    if first in _OTHER_WORDS:
-        return _OTHER_WORDS[first]
-    subject = _closest(first, SUBJECTS)
-    if (subject, second) in commands_of(subject):
-        return f"{subject} {second}"
-    near = _closest(first, SUBJECTS, 0.8)
-    # The cluster.exe syntax suggests its own object keywords.
-    return "" if near in OBJECT_KEYWORDS else near
+def for_extra_arguments(args: Sequence[str]) -> str:
+    """Return the advice for a command with too many arguments, if one of them is a subject."""
+    words = guesses.leading_words(args)
+    is_verb_first = bool(words) and split_words(args).path != tuple(words[:2])
+    return _question(guesses.with_subject_and_verb(words)) if is_verb_first else ""
 
 
-def _closest(word: str, known: Iterable[str], cutoff: float = 0.75) -> str:
-    return next(iter(get_close_matches(word.casefold()[:40], known, 1, cutoff)), "")
+def of_namesake(command: Command, names: Sequence[str], report: Report) -> str:
+    """Return the error for a command whose first name is that of another kind of object, which has that verb too."""
+    kind = report.fields.get("other")
+    if not kind or report.fields.get("name") not in names[:1]:
+        return ""
+    verb = aliases.verb_of(kind, command.path[-1])
+    if not verb:
+        return ""
+    problem = f"There is no {report.fields['kind']} {names[0]!r}, but there is a {kind} with that name"
+    return _with_advice(problem, [guesses.command_line((kind, verb), names)])
+
+
+def for_unknown_option(name: str) -> str:
+    """Return the advice for an option that other programs have, or an empty string."""
+    return next((advice for names, advice in vocabulary.OPTIONS.items() if name in names.split()), "")
+
+
+def _with_advice(problem: str, meant: Sequence[str], subject: str = "") -> str:
+    help_ = f"{subject} --help".lstrip()
+    if meant and meant != [help_]:
+        return f"{problem}; did you mean {_alternatives(meant)}?"
+    return f"{problem}. 'cluster {help_}' lists the commands."
+
+
+def _question(meant: Sequence[str]) -> str:
+    return f"Did you mean {_alternatives(meant)}?" if meant else ""
+
+
+def _alternatives(meant: Sequence[str]) -> str:
+    *others, last = (f"'cluster {text}'" for text in meant)
+    return f"{', '.join(others)} or {last}" if others else last

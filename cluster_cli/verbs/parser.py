@@ -6,8 +6,10 @@ from typing import Any
 
 import click
 
+from clussvc.model.reports import Report
 from clussvc.plugin.commands import kinds
 from clussvc.plugin.commands.declaration import Command, Parameter
+from cluster_cli.commands import details
 from cluster_cli.commands.catalogue import run_command
 from cluster_cli.verbs.session import LinuxSession
 from cluster_cli.verbs.words import COMMON
@@ -18,14 +20,23 @@ class Parser(click.Command):
 
     def __init__(self, declared: Command) -> None:
         parameters = [*map(_parameter, (*declared.parameters, *COMMON[declared.effect]))]
-        super().__init__(declared.path[-1], params=parameters, help=declared.help)
+        epilog = details.OF_COMMANDS.get(" ".join(declared.path))
+        super().__init__(declared.path[-1], params=parameters, help=declared.help, epilog=epilog)
         self.declared = declared
         self.short_help = declared.help.partition("\n")[0]  # click would cut it to one line.
 
     def invoke(self, ctx: click.Context) -> int:
         common = {parameter.name: ctx.params[parameter.name] for parameter in COMMON[self.declared.effect]}
         session = LinuxSession({**common, "output": common["output"] or "text"})
-        return session.finish(lambda: run_command(self.declared, session, ctx.params))
+        return session.finish(
+            lambda: run_command(self.declared, session, ctx.params), lambda report: self._reworded(ctx, report)
+        )
+
+    def _reworded(self, ctx: click.Context, report: Report) -> str:
+        from cluster_cli.verbs import mistakes
+
+        values = (ctx.params[parameter.name] for parameter in self.declared.parameters if not parameter.flags)
+        return mistakes.of_namesake(self.declared, [value for value in values if isinstance(value, str)], report)
 
 
 class _Type(click.types.StringParamType):

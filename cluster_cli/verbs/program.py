@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
@@ -12,45 +13,25 @@ from clussvc.model.reports import Report
 from clussvc.plugin.commands.session import UsageError
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
-from cluster_cli.commands import SECTIONS, SUBJECTS, catalogue, find_subject, installed_subjects
+from cluster_cli.commands import SUBJECTS, catalogue, find_subject, installed_subjects
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.output import render
 from cluster_cli.verbs import aliases
-from cluster_cli.verbs.aliases import is_reserved
 from cluster_cli.verbs.errors import ExitCode, print_failure
 from cluster_cli.verbs.parser import Parser
-from cluster_cli.verbs.words import split_words
+from cluster_cli.verbs.words import Words, split_words
 
 _HELP: Final = ("--help", "-h")
 
-_INTRODUCTION: Final = """Administer a high-availability cluster.
-
-\b
-From three empty machines, with ssh access as root, to a service:
-  cluster create DEMO --hosts node1,node2,node3
-  cluster group create WEB --template application address=192.0.2.50/24 program=/srv/web/run user=web
-  cluster group start WEB
-  cluster status"""
-_EPILOG: Final = """'cluster COMMAND --help' describes a command. The usual verbs of systemctl, kubectl, docker and pcs
-work too, as in 'cluster restart WEB' or 'cluster get nodes'. 'cluster /?' shows the cluster.exe syntax."""
-
 
 class _Root(click.Group):
-    """The top level, which imports no command for its help."""
+    """The top level. Its help is in :mod:`.help_page`."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return [*SUBJECTS, *installed_subjects()]
+        return [*SUBJECTS, "logs", *installed_subjects()]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         return top_command(cmd_name)
-
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        offered = {word: subject for word, subject in installed_subjects().items() if not is_reserved(word)}
-        for title, subjects in {**SECTIONS, "Plug-ins": offered}.items():
-            if not subjects:
-                continue
-            with formatter.section(title):
-                formatter.write_dl([(f"{word:<15}", subject.help) for word, subject in subjects.items()])
 
 
 class _Subject(click.Group):
@@ -70,7 +51,7 @@ class _Subject(click.Group):
                 formatter.write_dl([*filter(None, records)])
 
 
-ROOT: Final = _Root("cluster", help=_INTRODUCTION, epilog=_EPILOG)
+ROOT: Final = _Root("cluster")
 
 
 def top_command(word: str) -> click.Command | None:
@@ -80,7 +61,9 @@ def top_command(word: str) -> click.Command | None:
     if (subject,) in declared:
         return Parser(declared[subject,])
     known = find_subject(subject)
-    return _Subject(subject, [*map(Parser, declared.values())], help=known.help) if known else None
+    if known is None:
+        return None
+    return _Subject(subject, [*map(Parser, declared.values())], help=known.help, epilog=known.details)
 
 
 class Line(NamedTuple):
@@ -123,28 +106,76 @@ def all_commands() -> Iterator[tuple[tuple[str, ...], click.Command]]:
 def run(args: Sequence[str]) -> int:
     """Run a Linux-style command, and return its exit code."""
     line = split(args)
-    name = " ".join(("cluster", *line.path))
     if line.is_complete:
-        words = [*line.leading, *_with_timeout_option(line.rest)]
-    else:
-        words = ["--help"] if line.rest in ((), ("help",)) else [*line.rest]
+        return _run(line, args)
+    if line.rest[:1] == ("help",):
+        return run([*line.path, *line.rest[1:], "--help"])
+    wants_help = not set(_HELP).isdisjoint(line.rest)
+    has_word = bool(line.rest) and not line.rest[0].startswith("-")
+    if not line.path and not has_word and (wants_help or line.rest in ((), ("--all",))):
+        from cluster_cli.verbs import help_page
+
+        print(help_page.all_subjects() if "--all" in line.rest else help_page.first_screen())
+        return ExitCode.SUCCESS
+    if line.path and (wants_help or not has_word or _is_name(line)):
+        if verb := "" if wants_help else _omitted_query(line):
+            return run([*line.leading, *line.path, verb, *line.rest])
+        if wants_help or not line.rest:
+            return _run(line._replace(leading=(), rest=("--help",)), args)
+    if not has_word:
+        return _run(line._replace(leading=()), args)
+    from clussvc.model.security.secrets import masked_text
+    from cluster_cli.verbs import mistakes
+
+    return _refuse(masked_text(mistakes.of_unknown_command(Words(line.leading, line.path, None, line.rest))), args)
+
+
+def _is_name(line: Line) -> bool:
+    """Return whether the word after a subject is probably the name of one of its objects."""
+    from cluster_cli.verbs import guesses, vocabulary
+
+    subject = aliases.subject_of(line.path[0])
+    return subject not in vocabulary.WITHOUT_VERB and not guesses.resembles_verb(subject, line.rest[0])
+
+
+def _omitted_query(line: Line) -> str:
+    """Return the subject's ``show`` or ``list`` if it accepts the rest of the line, or an empty string."""
+    subject = aliases.subject_of(line.path[0])
+    for verb in ("show", "list"):
+        if (subject, verb) in commands_of(subject):
+            with contextlib.suppress(click.ClickException):
+                parameters((subject, verb, *line.rest))
+                return verb
+    return ""
+
+
+def _run(line: Line, args: Sequence[str]) -> int:
+    name = " ".join(("cluster", *line.path))
+    words = [*line.leading, *_with_timeout_option(line.rest)]
     # click translates its help option, which loads the locale. So that option is added only if the line may use it.
-    wants_help = not line.is_complete or any(word.startswith(("-h", "--h")) for word in words)
+    wants_help = any(word.startswith(("-h", "--h")) for word in words)
     settings: dict[str, Any] = {"help_option_names": list(_HELP) if wants_help else [], "max_content_width": 120}
     try:
         return int(line.command.main(words, name, standalone_mode=False, **settings))
     except click.ClickException as problem:
-        from clussvc.model.security.secrets import masked_text
-
-        message = masked_text(problem.format_message().replace("\n\t", " "))  # click lists choices on separate lines.
-        if isinstance(problem, click.NoSuchOption) and problem.option_name in ("--yes", "-y"):
-            message = f"No such option '{problem.option_name}'. This syntax never asks; a risky change needs --force."
-        return _refuse(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.", words)
+        return _refuse(f"{_usage_error(problem, args)} See '{name} --help'.", args)
     except UsageError as problem:
-        return _refuse(f"{problem} See '{name} --help'.", words)
+        return _refuse(f"{problem} See '{name} --help'.", args)
     except click.Abort:
         streams.print_error("Interrupted. A change that was already accepted continues.")
         return ExitCode.INTERRUPTED
+
+
+def _usage_error(problem: click.ClickException, args: Sequence[str]) -> str:
+    from clussvc.model.security.secrets import masked_text
+    from cluster_cli.verbs import mistakes
+
+    if isinstance(problem, click.NoSuchOption) and (advice := mistakes.for_unknown_option(problem.option_name)):
+        return f"No such option '{problem.option_name}'. {advice}"
+    message = problem.format_message().replace("\n\t", " ")  # click lists choices on separate lines.
+    message += "" if message.endswith((".", "?", "?)")) else "."
+    advice = mistakes.for_extra_arguments(args) if type(problem) is click.UsageError else ""
+    return masked_text(f"{message} {advice}".rstrip())
 
 
 def _refuse(message: str, words: Sequence[str]) -> ExitCode:

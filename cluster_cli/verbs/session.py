@@ -95,8 +95,11 @@ class LinuxSession(ProgramSession):
             self._progress.stop()
             streams.print_progress(line)
 
-    def finish(self, command: Callable[[], Screen]) -> int:
-        """Run the command, print its output, notes and error, and return the exit code. Raises UsageError."""
+    def finish(self, command: Callable[[], Screen], reworded: Callable[[Report], str]) -> int:
+        """Run the command, print its output, notes and error, and return the exit code. Raises UsageError.
+
+        ``reworded`` may return a better error for an object that does not exist.
+        """
         try:
             outcome = self._outcome(command)
             if self.json:
@@ -107,6 +110,8 @@ class LinuxSession(ProgramSession):
             for note in dict.fromkeys(self.notes):
                 if note not in self._announced:
                     streams.print_error(f"Note: {note}")
+            if isinstance(outcome, Report) and outcome.code.endswith("-not-found") and (message := reworded(outcome)):
+                outcome = replace(outcome, message=message)
             exit_code = self._exit_code(outcome)
             return outcome.exit_code if isinstance(outcome, Screen) and outcome.exit_code else exit_code
         except BrokenPipeError:

@@ -56,7 +56,7 @@ def test_output_streams_and_exit_codes(tmp_path: Path) -> None:
     assert (0, "") == (good.returncode, good.stderr)
     assert "Cluster Group        NODE1" in good.stdout
     assert (5013 & 0xFF, "") == (bad.returncode, bad.stdout)
-    assert bad.stderr.startswith("System error 5013 has occurred (0x00001395).\nThere is no group 'NOTHING'")
+    assert bad.stderr.startswith("Error: There is no group 'NOTHING'")
 
 
 def test_without_a_service_the_message_names_the_socket_and_the_remedy(tmp_path: Path) -> None:

@@ -45,11 +45,11 @@ def test_habitual_lines_work(run, typed, meant):
     assert (expected.exit_code, expected.output) == (result.exit_code, result.output)
 
 
-@pytest.mark.parametrize("line", ["reload WEB", "cat WEB", "constraint list", "frobnicate WEB", "-o json statsu"])
+@pytest.mark.parametrize("line", ["cat WEB", "constraint list", "frobnicate WEB", "-o json statsu"])
 def test_an_unknown_verb_gets_one_line(run, line):
     result = run(line)
 
-    assert result.exit_code == (87 if "frobnicate" in line else 2)
+    assert result.exit_code == 2
     assert result.stderr.startswith("Error: There is no command") and result.stderr.count("\n") == 1
 
 

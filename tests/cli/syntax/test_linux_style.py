@@ -411,11 +411,7 @@ def test_no_command_is_left_untested():
     assert [] == [path for path, _ in program.all_commands() if path not in tested]
 
 
-def test_the_help_starts_with_what_a_new_user_needs_and_cuts_no_summary(run):
-    listed = [line.split()[0] for line in run("--help").stdout.partition("Getting started:")[2].splitlines() if line]
-
-    assert ["create", "join", "status"] == listed[:3]
-    assert set(SUBJECTS) <= set(listed)
+def test_the_help_cuts_no_summary(run):
     for word in SUBJECTS:
         assert "...\n" not in run(f"{word} --help").stdout.partition("Commands:")[2], word
 

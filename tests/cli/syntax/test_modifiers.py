@@ -76,7 +76,7 @@ REFUSED = {
     'cluster res WEBApp /delete /type:"IP Address"': "has the type 'Generic Application'",
     "cluster group WEB /moveto:": "/moveto: has an empty value",
     "cluster group WEB /moveto: /wait": "/moveto: has an empty value",
-    "cluster group WEB --moveto ''": "/moveto: has an empty value",
+    "cluster group WEB --moveto ''": "--moveto: has an empty value",
     "cluster group WEB '/moveto:\"\"'": "/moveto: has an empty value",
     "cluster group PAR /offline '/node: '": "/node needs an argument",
     "cluster group WEB /online:": "/online: has an empty value",

@@ -60,8 +60,8 @@ def _common_options() -> str:
 
 
 def _aliases() -> str:
-    first_words = [(code(word), code(" ".join(aliases.expand([word, "NAME"])[:-1]))) for word in aliases._FIRST_WORDS]
-    verbs = [(code(verb), code(*others.split())) for verb, others in aliases._VERBS.items()]
+    first_words = [(code(word), code(" ".join(aliases.expand([word, "NAME"])[:-1]))) for word in aliases.FIRST_WORDS]
+    verbs = [(code(verb), code(*others.split())) for verb, others in aliases.VERBS.items()]
     subjects = [(code(word), code(one)) for word, one in aliases._SUBJECTS.items() if word not in (one, f"{one}s")]
     return "\n".join(
         [
