@@ -16,7 +16,7 @@ BUILT_IN: Final = (
     Manifest(
         word="postgresql",
         package=f"{__package__}.types.postgresql",
-        help="Back up, restore and upgrade replicated PostgreSQL.",
+        help="Check, back up, restore and upgrade replicated PostgreSQL.",
         types=("PostgreSQL Leader", "PostgreSQL Copy"),
         object="PostgreSQL",
         reports_database=True,
@@ -25,7 +25,7 @@ BUILT_IN: Final = (
     Manifest(
         word="mariadb",
         package=f"{__package__}.types.mariadb",
-        help="Adopt, back up and restore replicated MariaDB.",
+        help="Check, back up and restore replicated MariaDB.",
         types=("MariaDB Primary", "MariaDB Reader", "MariaDB Replica"),
         object="MariaDB",
         database_type="MariaDB Database",

@@ -1,7 +1,7 @@
 """What the cluster.exe syntax derives from the declarations: the calls of commands, and the grammar of new subjects.
 
-``cluster postgresql reinit SQL NODE2 --force`` becomes ``cluster postgresql SQL NODE2 /reinit /yes``. Names lose their
-hyphens. An option that has the name of an action gets the prefix ``with``.
+``cluster postgresql rebuild SQL NODE2 --force`` becomes ``cluster postgresql SQL NODE2 /rebuild /yes``. Names lose
+their hyphens. An option that has the name of an action gets the prefix ``with``.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from cluster_cli.cluster_exe.spec import (
     declared_command,
     modifier,
 )
-from cluster_cli.commands import find_subject
+from cluster_cli.commands import OTHER_VERBS, find_subject
 from cluster_cli.commands.catalogue import commands_of, run_command
 from cluster_cli.commands.common import converted
 
@@ -33,10 +33,12 @@ def object_of(word: str) -> ObjectSpec:
     actions, modifiers = [], dict[str, OptionSpec]()
     helps: dict[str, dict[str, list[str]]] = {}
     for path, command in commands_of(word).items():
-        names = " ".join(parameter.name.upper() for parameter in command.parameters if not parameter.flags)
+        arguments = (parameter.name for parameter in command.parameters if not parameter.flags)
+        names = " ".join(name.upper() for name in arguments if name != IGNORED)
+        spellings = "|".join(filter(None, (_plain(path[-1]), OTHER_VERBS.get(path[-1]))))
         help_ = command.help.partition("\n")[0] + (f" Names: {names}." if names else "")
         is_query = command.effect == "query"
-        actions.append(action(f"/{_plain(path[-1])}", " ".join(path), help=help_, read_only=is_query))
+        actions.append(action(f"/{spellings}", " ".join(path), help=help_, read_only=is_query))
         for name, parameter, meaning in _options(command):
             argument = f":{parameter.kind.name.upper()}" if parameter.kind else ""
             declared = modifiers.get(name) or modifier(f"/{name}{argument}", parameter.help)

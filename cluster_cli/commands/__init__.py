@@ -122,6 +122,9 @@ SECTIONS: Final = {
 
 SUBJECTS: Final = {word: subject for section in SECTIONS.values() for word, subject in section.items()}
 
+OTHER_VERBS: Final = {"rebuild": "reinit", "client": "psql"}
+"""A second name of these verbs, in both syntaxes."""
+
 _WITH_OWN_GRAMMAR: Final = ("mirror", "file-server")
 """The packages whose cluster.exe form was released before it could be derived."""
 _PACKAGES: Final = tuple(manifest.word for manifest in BUILT_IN if manifest.word not in _WITH_OWN_GRAMMAR)

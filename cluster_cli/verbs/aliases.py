@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.user_input.spelling import closest_name
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
-from cluster_cli.commands import SUBJECTS, find_subject
+from cluster_cli.commands import OTHER_VERBS, SUBJECTS, find_subject
 from cluster_cli.commands.catalogue import commands_of
 
 _SUBJECTS: Final = {
@@ -39,6 +39,7 @@ VERBS: Final = {
     "pause": "cordon",
     "drain": "standby",
     "resume": "uncordon unstandby",
+    **OTHER_VERBS,
 }
 """The aliases of each verb. They apply to a subject that has the verb, and no command with the alias as its name."""
 

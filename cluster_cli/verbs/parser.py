@@ -8,7 +8,7 @@ import click
 
 from clussvc.model.reports import Report
 from clussvc.plugin.commands import kinds
-from clussvc.plugin.commands.declaration import Command, Parameter
+from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter
 from cluster_cli.commands import details
 from cluster_cli.commands.catalogue import run_command
 from cluster_cli.verbs.session import LinuxSession
@@ -23,6 +23,7 @@ class Parser(click.Command):
         epilog = details.OF_COMMANDS.get(" ".join(declared.path))
         super().__init__(declared.path[-1], params=parameters, help=declared.help, epilog=epilog)
         self.declared = declared
+        self.ignore_unknown_options = any(one.name == IGNORED and not one.flags for one in declared.parameters)
         self.short_help = declared.help.partition("\n")[0]  # click would cut it to one line.
 
     def invoke(self, ctx: click.Context) -> int:
@@ -58,8 +59,7 @@ def _parameter(declared: Parameter) -> click.Parameter:
         names = [*declared.flags, declared.name]
         return click.Option(names, type=type_, help=declared.help, required=declared.required, multiple=declared.many)
     is_pair = declared.kind.name == "name=value"
-    shown = (
-        declared.kind.name if declared.kind.choices else "NAME=VALUE" if is_pair else declared.name.upper()
-    ) + "..." * declared.many
+    name = "" if declared.name == IGNORED else declared.name.upper()
+    shown = (declared.kind.name if declared.kind.choices else "NAME=VALUE" if is_pair else name) + "..." * declared.many
     metavar, count = shown if declared.required else f"[{shown}]", -1 if declared.many else 1
     return click.Argument([declared.name], type=type_, required=declared.required, nargs=count, metavar=metavar)

@@ -299,12 +299,12 @@ def test_reinit_keeps_a_restored_backup_that_was_never_promoted(world):
     assert world.disks["SQL"]["NODE2"].data is None and not world.value("Discard")
 
 
-def test_an_undo_without_the_restoring_node_starts_the_readers_and_names_reinit():
+def test_an_undo_without_the_restoring_node_starts_the_readers_and_names_the_rebuild():
     world = DatabaseScenario(create_with_reader)
     crash_at(world, "commit_exchange", cancels=True)
     undo = postgresql_requests.undo_restore("SQL")
 
-    assert "cluster postgresql reinit SQL NODE2" in world.send(api.operation.preview(undo))["warnings"][-1]
+    assert "cluster postgresql rebuild SQL NODE2" in world.send(api.operation.preview(undo))["warnings"][-1]
     assert world.run(undo)["status"] == "succeeded"
     assert "SQL Read" in world.parts()["started_groups"]
 

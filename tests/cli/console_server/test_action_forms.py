@@ -18,7 +18,7 @@ def test_every_command_for_an_existing_object_has_an_action(monkeypatch):
     named = offered_commands()
     monkeypatch.setattr(action_forms, "DECLARED", {})
 
-    need_a_terminal = {"postgresql psql", "mariadb client"}
+    need_a_terminal = {"postgresql client", "mariadb client"}
     assert offered_commands() - named == {"postgresql follow", "mirror wait", "task show", *need_a_terminal}
 
 

@@ -194,7 +194,7 @@ def test_an_upload_cannot_include_a_file_of_the_node(page, machine):
         call("operation wait", number=1),
         call("stress", names="APP"),
         call("console"),
-        call("postgresql psql", group="APP"),
+        call("postgresql client", group="APP"),
         call("mariadb client", group="APP"),
         call("config export", file="-"),
         call("node add", name="NODE4", ssh=True),

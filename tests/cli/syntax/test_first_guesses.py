@@ -108,7 +108,7 @@ switchover WEB --candidate NODE2 -> group move WEB
 failover WEB to NODE2 -> group move WEB NODE2
 group failover -> group move GROUP
 group failover WEB -> group move WEB
-reinit SQL NODE2 -> postgresql reinit SQL NODE2
+reinit SQL NODE2 -> postgresql rebuild SQL NODE2
 topology -> node list
 show-config -> config export
 edit-config -> config apply FILE

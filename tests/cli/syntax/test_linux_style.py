@@ -368,23 +368,23 @@ def test_a_preview_of_a_shutdown_does_not_blame_the_quorum(run):
 
 
 OF_DATABASES = (
-    *(
-        f"{verb} WEB"
-        for verb in ("status", "durability", "backup", "backups", "kept", "promote", "update", "slot-list")
-    ),
-    *("configure-node WEB NODE1 --delay 1h", "slot-create WEB s", "slot-drop WEB s", "reinit WEB NODE1"),
-    *("setup-backups WEB --repository /r", "restore WEB --latest", "discard WEB label", "upgrade WEB --to 18"),
+    *(f"{verb} WEB" for verb in ("backup", "backups", "promote", "update", "slot-list")),
+    *("slot-create WEB s", "slot-drop WEB s", "reinit WEB NODE1"),
+    *("setup-backups WEB --repository /r", "restore WEB --latest", "upgrade WEB --to 18"),
     *("slot-sync WEB on", "adopt WEB --rollback", "follow WEB --address 192.0.2.1/24 --source host=a"),
 )
 """tests/postgresql runs these commands with real databases."""
+OF_REPLICAS = (
+    *(f"{verb} WEB" for verb in ("status", "durability", "kept", "ca")),
+    *("test-restore WEB --node NODE1", "setup-restore-tests WEB --schedule never"),
+    *("configure-node WEB NODE1 --never-promoted", "rebuild WEB NODE1", "discard WEB label"),
+)
 OF_REPLICATED_SERVICES = (
     *(f"postgresql {line}" for line in OF_DATABASES),
-    *(f"replica {verb} WEB" for verb in ("status", "durability", "kept", "ca")),
-    *("replica test-restore WEB --node NODE1", "replica setup-restore-tests WEB --schedule never"),
-    *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
+    *(f"{subject} {line}" for subject in ("replica", "postgresql", "mariadb") for line in OF_REPLICAS),
     *("mariadb adopt WEB --rollback", "mariadb client WEB", "postgresql psql WEB"),
-    *(f"mariadb {verb} WEB" for verb in ("status", "backup", "backups", "kept")),
-    *("mariadb setup-backups WEB --repository /r", "mariadb restore WEB --latest", "mariadb discard WEB label"),
+    *(f"mariadb {verb} WEB" for verb in ("backup", "backups")),
+    *("mariadb setup-backups WEB --repository /r", "mariadb restore WEB --latest"),
 )
 
 
@@ -406,6 +406,7 @@ def test_no_command_is_left_untested():
     lines += [f"volume {verb}" for verb in ("list", "create", "resize", "rebuild", "kept", "discard")]
     verbs = ("backup", "backups", "restore", "test-restore")
     lines += [f"application {verb} WEB" for verb in verbs]  # In tests/cli/next_steps/test_application_backups.py.
+    lines += [f"mariadb {line}" for line in OF_DATABASES]  # In test_database_verbs.py.
     tested = {program.split(shlex.split(line)).path for line in lines}
 
     assert [] == [path for path, _ in program.all_commands() if path not in tested]

@@ -1,5 +1,6 @@
-"""``cluster mariadb``. The commands under ``cluster replica`` cover durability and rebuilds."""
+"""``cluster mariadb``: imports the modules that declare its commands."""
 
-from clussvc.resources.types.mariadb.commands import actions, adoption, backups, client
+import importlib
 
-__all__ = ["actions", "adoption", "backups", "client"]
+for _name in ("replicas", "client", "backups", "adoption", "unsupported", "actions"):
+    importlib.import_module(f"{__name__}.{_name}")

@@ -21,8 +21,6 @@ from clussvc.plugin.requests import OperationRow
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE
 
-"""Assumed while the cluster may have nodes that cannot read the directory from the server's options."""
-
 
 @change("mariadb adopt")
 @argument("group", kinds.GROUP)

@@ -19,19 +19,15 @@ from clussvc.plugin.commands import (
     group_cards,
     kinds,
     option,
-    query,
     together,
 )
 from clussvc.plugin.commands.output import databases
 from clussvc.plugin.commands.secret_values import SECRET_FILE
 from clussvc.plugin.replica_admin.commands import backups as shared
-from clussvc.plugin.replica_admin.commands import data as replica_data
-from clussvc.plugin.replica_admin.commands import procedure
-from clussvc.plugin.replica_admin.commands import status as replica_status
+from clussvc.plugin.replica_admin.commands import engine, procedure
 from clussvc.plugin.replica_admin.commands.backups import as_arguments
-from clussvc.plugin.replica_admin.operations.repository import BACKUP_TYPES, other_repository
 from clussvc.resources.types.mariadb import requests
-from clussvc.resources.types.mariadb.operations.database import Database
+from clussvc.resources.types.mariadb.commands.replicas import open_database
 from clussvc.resources.types.mariadb.operations.restore import target_of
 
 repository_options = together(
@@ -40,18 +36,6 @@ repository_options = together(
     option("--option", kinds.SETTING, "A repository option; NAME= removes it. Can be repeated.", "options", many=True),
     SECRET_FILE,
 )
-
-
-def _database(session: Session, group: str) -> Database:
-    return Database(session.cluster, group, session.busy)
-
-
-@query("mariadb status")
-@argument("group", kinds.GROUP)
-@flag("--check", "Exit with code 3 unless the health is ok.")
-def status(session: Session, group: str, check: bool) -> Screen:
-    """Show the role and lag of each server, and the last backup."""
-    return replica_status.status(session, _database(session, group).group, check)
 
 
 @change("mariadb setup-backups")
@@ -67,33 +51,11 @@ def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Scre
     if off and any(given.values()):
         raise UsageError("--off cannot be combined with other settings.")
     if off:
-        return shared.turn_off(session, _database(session, group))
+        return shared.turn_off(session, open_database(session, group))
     return procedure.perform(session, requests.setup_backups(group, **procedure.given_only(**as_arguments(given))))
 
 
-@change("mariadb backup")
-@argument("group", kinds.GROUP)
-@option("--type", kinds.Choice(*BACKUP_TYPES), "The type; by default incr.", "kind")
-def backup(session: Session, group: str, kind: str | None) -> Screen:
-    """Take a backup now."""
-    database = _database(session, group)
-    database.require_backups()
-    return shared.take_backup(session, database, kind or "incr")
-
-
-@query("mariadb backups")
-@argument("group", kinds.GROUP)
-@repository_options
-def backups(session: Session, group: str, **given: Any) -> Screen:
-    """List the backups and the recovery window.
-
-    With --repository, it lists that repository instead of the group's own.
-    """
-    database = _database(session, group)
-    changes = other_repository(database.group, as_arguments(given))
-    if not changes:
-        database.require_backups()
-    return shared.list_backups(session, database, changes)
+engine.declare_backup_commands("mariadb", open_database, repository_options)
 
 
 @change("mariadb restore")
@@ -131,22 +93,6 @@ def restore(session: Session, group: str, undo: bool, label: str | None, node: s
         resources = find_template("mariadb-ha").resources_for(into, values | {"new": "0"})
         arguments["creation"] = [api.group.create(into), *resources]
     return procedure.perform(session, requests.restore(group, node=node, **arguments))
-
-
-@query("mariadb kept")
-@argument("group", kinds.GROUP)
-def kept(session: Session, group: str) -> Screen:
-    """List the data that restores and rebuilds have kept."""
-    return replica_data.kept(session, _database(session, group).group)
-
-
-@change("mariadb discard")
-@argument("group", kinds.GROUP)
-@argument("label", kinds.TEXT)
-@option("--node", kinds.NODE, "Delete only the data on this node.")
-def discard(session: Session, group: str, label: str, node: str | None) -> Screen:
-    """Delete kept data permanently."""
-    return replica_data.discard(session, _database(session, group).group, label, node)
 
 
 @group_cards

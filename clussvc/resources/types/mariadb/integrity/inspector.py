@@ -131,7 +131,7 @@ class Inspector:
         converted = self._emptied.converted(tables, is_primary=self._is_primary)
         text = (
             f"this replica may lack rows of {list_names(converted)}, which a restart emptied while their engine was"
-            " MEMORY. Rebuild it with 'cluster replica rebuild'"
+            " MEMORY. Rebuild it with 'cluster mariadb rebuild'"
         )
         update_warning(self._resource, "durability:emptied", text if converted else "")
 

@@ -3,17 +3,14 @@
 import importlib
 
 for _name in (
-    "status",
+    "replicas",
     "client",
-    "durability",
-    "slots",
-    "reinit",
     "backups",
     "restore",
-    "kept",
     "adoption",
-    "standby",
     "upgrade",
+    "standby",
+    "slots",
     "cards",
     "actions",
 ):

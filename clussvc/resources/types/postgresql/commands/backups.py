@@ -4,21 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.plugin.commands.declaration import argument, change, flag, option, query
-from clussvc.plugin.commands.kinds import GROUP, TEXT, Choice
+from clussvc.plugin.commands.declaration import argument, change, flag, option
+from clussvc.plugin.commands.kinds import GROUP, TEXT
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
-from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.plugin.replica_admin.commands import engine, procedure
 from clussvc.plugin.replica_admin.commands.backups import (
     as_arguments,
-    list_backups,
     setup_options,
-    take_backup,
     turn_off,
 )
-from clussvc.plugin.replica_admin.operations.database import backup_node
-from clussvc.plugin.replica_admin.operations.replica_set import failure
-from clussvc.plugin.replica_admin.operations.repository import BACKUP_TYPES, other_repository
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.database import Database
 from clussvc.resources.types.postgresql.commands.repository import repository_options
@@ -43,34 +38,4 @@ def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Scre
     return procedure.perform(session, requests.setup_backups(group, **procedure.given_only(**as_arguments(given))))
 
 
-@change("postgresql backup")
-@argument("group", GROUP)
-@option("--type", Choice(*BACKUP_TYPES), "The type; by default incr.", "kind")
-def backup(session: Session, group: str, kind: str | None) -> Screen:
-    """Take a backup now."""
-    database = Database(session, group)
-    backup_node(database)  # A standby cluster must not be told to set up backups.
-    _require_backups(database)
-    return take_backup(session, database, kind or "incr")
-
-
-@query("postgresql backups")
-@argument("group", GROUP)
-@repository_options
-def backups(session: Session, group: str, **given: Any) -> Screen:
-    """List the backups and the recovery window.
-
-    With --repository, it lists that repository instead of the group's own.
-    """
-    database = Database(session, group)
-    changes = other_repository(database.group, as_arguments(given))
-    if not changes:
-        _require_backups(database)
-    return list_backups(session, database, changes)
-
-
-def _require_backups(database: Database) -> None:
-    present = database.properties()
-    if not present.get("BackupStanza") and not present.get("BackupCommand"):
-        remedy = "Run 'cluster postgresql setup-backups'."
-        raise failure(f"{database.group} has no backups configured. {remedy}", "no-backups")
+engine.declare_backup_commands("postgresql", Database, repository_options)

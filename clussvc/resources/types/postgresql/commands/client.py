@@ -1,4 +1,4 @@
-"""``cluster postgresql psql``: a session with the primary, from any node."""
+"""``cluster postgresql client``: a session with the primary, from any node."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from clussvc.plugin.commands.session import Session
 from clussvc.resources.types.postgresql.commands.database import Database
 
 
-@change("postgresql psql", local=True)
+@change("postgresql client", local=True)
 @argument("group", GROUP)
 @argument("arguments", Anything("word"), required=False, many=True)
 @option("--database", Word("name"), "Connect to this database; by default postgres.")
-def psql(session: Session, group: str, arguments: Sequence[str], database: str | None) -> Screen:
+def client(session: Session, group: str, arguments: Sequence[str], database: str | None) -> Screen:
     """Run psql on the primary as a superuser.
 
     Put -- before further arguments of psql. The session gets a new password, which expires after a minute.

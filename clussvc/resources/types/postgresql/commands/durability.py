@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.plugin.commands.declaration import change
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
-from clussvc.plugin.replica_admin.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
+from clussvc.plugin.replica_admin.commands.durability import set_mode, set_node
 from clussvc.resources.types.postgresql.commands.database import Database
 
 
-@change("postgresql durability")
-@MODE_OPTIONS
 def durability(session: Session, group: str, **options: Any) -> Screen:
     """Show or change what a commit waits for.
 
@@ -21,8 +18,6 @@ def durability(session: Session, group: str, **options: Any) -> Screen:
     return set_mode(Database(session, group), **options)
 
 
-@change("postgresql configure-node")
-@NODE_OPTIONS
 def configure_node(session: Session, group: str, **options: Any) -> Screen:
     """Make a node's replica never synchronous, never promoted, or delayed."""
     return set_node(Database(session, group), **options)

@@ -4,12 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.plugin.commands.declaration import argument, change, option, query
-from clussvc.plugin.commands.kinds import (
-    GROUP,
-    NODE,
-    TEXT,
-)
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands.data import discard_kept, list_kept, refuse_during_operation
@@ -18,18 +12,12 @@ from clussvc.resources.types.postgresql.operations.data_exchange import STAGED, 
 from clussvc.resources.types.postgresql.operations.database import refuse_during_upgrade
 
 
-@query("postgresql kept")
-@argument("group", GROUP)
 def kept(session: Session, group: str) -> Screen:
     """List the data that repairs, restores and upgrades have kept."""
     database = Database(session, group)
     return list_kept(database, _sets(database))
 
 
-@change("postgresql discard")
-@argument("group", GROUP)
-@argument("label", TEXT)
-@option("--node", NODE, "Delete only the data on this node.")
 def discard(session: Session, group: str, label: str, node: str | None) -> Screen:
     """Delete kept data permanently."""
     database = Database(session, group)

@@ -5,10 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
-from clussvc.plugin.commands.declaration import argument, flag, query
-from clussvc.plugin.commands.kinds import (
-    GROUP,
-)
 from clussvc.plugin.commands.output import databases, layout, restore_tests
 from clussvc.plugin.commands.output.health import problem_section, state_of
 from clussvc.plugin.commands.output.screen import Screen
@@ -18,9 +14,6 @@ from clussvc.resources.types.postgresql.commands.database import Database
 _HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
 
 
-@query("postgresql status")
-@argument("group", GROUP)
-@flag("--check", "Exit with code 3 unless the health is ok.")
 def status(session: Session, group: str, check: bool) -> Screen:
     """Show the role, state and lag of each server, and the last backup."""
     parts = Database(session, group)

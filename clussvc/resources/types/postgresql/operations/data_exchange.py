@@ -50,7 +50,7 @@ class DataSets:
         """Describe what happens to the nodes that are down."""
         return [
             f"{node['name']} is down. When it returns, its data are replaced, and kept under a label of their own. If"
-            f" its replica fails instead, run: {command('postgresql', 'reinit', self.database.group, node['name'])}"
+            f" its replica fails instead, run: {command('postgresql', 'rebuild', self.database.group, node['name'])}"
             for node in self.database.nodes
             if not node["up"]
         ]

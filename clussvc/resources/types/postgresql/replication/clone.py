@@ -218,7 +218,7 @@ class CloneWorker(Worker):
         try:
             kept_data.make_room(layout, needed[layout.directory])
         except ClusterError as error:
-            remedy = "To delete the present data instead of keeping them, use 'cluster postgresql reinit'"
+            remedy = "To delete the present data instead of keeping them, use 'cluster postgresql rebuild'"
             raise ClusterError(error.code, f"{error.message}. {remedy}") from error
 
     def _report_kept(self, label: str, source: str) -> None:

@@ -193,7 +193,7 @@ class StandbyClusterWorker(Worker):
         if values.get("Source"):
             return (
                 "the standby does not stream from its source; the server log has the cause. If the source has removed"
-                " WAL that it needs or has diverged from it, run 'cluster postgresql reinit' for this node"
+                " WAL that it needs or has diverged from it, run 'cluster postgresql rebuild' for this node"
             )
         run = partial(server.resource.run, user=server.layout.user, limit_ms=120_000)
         try:

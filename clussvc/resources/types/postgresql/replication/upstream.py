@@ -161,7 +161,7 @@ class Upstream:
         promote = "promote them with 'cluster resource promote', or " if may_lead else ""
         remedy = promote + (f"replace them: {discard}" if discard else "move them away")
         if not discard and origin_of(self._layout) is Origin.RESTORE:
-            remedy = f"{promote}set them aside with 'cluster postgresql reinit'"
+            remedy = f"{promote}set them aside with 'cluster postgresql rebuild'"
         message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
         self._resource.log_error(message)
         if len(message) > FAILURE_LENGTH_MAX:

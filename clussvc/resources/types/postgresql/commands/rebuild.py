@@ -1,13 +1,8 @@
-"""``cluster postgresql reinit``: replaces the data of one replica."""
+"""``cluster postgresql rebuild``: replaces the data of one replica."""
 
 from __future__ import annotations
 
 from clussvc import api
-from clussvc.plugin.commands.declaration import argument, change
-from clussvc.plugin.commands.kinds import (
-    GROUP,
-    NODE,
-)
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands import procedure
@@ -15,10 +10,7 @@ from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.database import Database
 
 
-@change("postgresql reinit")
-@argument("group", GROUP)
-@argument("node", NODE)
-def reinit(session: Session, group: str, node: str) -> Screen:
+def rebuild(session: Session, group: str, node: str) -> Screen:
     """Replace the data of a replica with new data from the primary or a backup.
 
     This needs --force. The properties CloneFrom and CloneRateMB of the replica apply.

@@ -1,0 +1,15 @@
+"""The verbs of ``cluster replica``, for MariaDB."""
+
+from __future__ import annotations
+
+from clussvc.plugin.commands import Session
+from clussvc.plugin.replica_admin.commands import engine
+from clussvc.resources.types.mariadb.operations.database import Database
+
+
+def open_database(session: Session, group: str) -> Database:
+    """Return the group's database, whose jobs show their progress."""
+    return Database(session.cluster, group, session.busy)
+
+
+engine.declare_replica_commands("mariadb", open_database, {})
