@@ -11,6 +11,7 @@ from clussvc.plugin.commands.declaration import DECLARED, IGNORED, argument, cha
 from clussvc.plugin.commands.kinds import GROUP, Anything, Choice
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from clussvc.plugin.replica_admin.commands.actions import declare_replica_actions
 from clussvc.plugin.replica_admin.commands.backups import as_arguments, list_backups, take_backup
 from clussvc.plugin.replica_admin.operations.database import ReplicatedDatabase, backup_node
 from clussvc.plugin.replica_admin.operations.replica_set import failure
@@ -84,7 +85,7 @@ def declare_unsupported(words: str, reason: str, remedy: str) -> None:
 
 
 def declare_actions(word: str) -> None:
-    """Declare the console's actions for backups."""
+    """Declare the console's actions for backups and replication."""
     console_actions(
         "Backups",
         Action("Back up now", f"{word} backup"),
@@ -105,13 +106,13 @@ def declare_actions(word: str) -> None:
             rare=True,
         ),
         Action("List another repository", f"{word} backups", required=["repository"], rare=True),
-        Action("List kept data", f"{word} kept", rare=True),
         Action(
             "Restore in place",
             f"{word} restore",
             ["time", "latest"],
             without=["into", "address", "port", "folder", "undo", "label"],
-            help="Return this database to a point in time. Its present data are kept, so that you can undo the restore.",
+            help="Return this database to a point in time. Its present data are kept, so that you can undo the "
+            "restore.",
             destructive=True,
         ),
         Action(
@@ -123,8 +124,8 @@ def declare_actions(word: str) -> None:
             rare=True,
             destructive=True,
         ),
-        Action("Delete kept data", f"{word} discard", rare=True, destructive=True),
     )
+    declare_replica_actions(word)
 
 
 def undo_adoption(word: str) -> Action:

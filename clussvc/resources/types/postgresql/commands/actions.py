@@ -6,13 +6,9 @@ from clussvc.plugin.replica_admin.commands import engine
 engine.declare_actions("postgresql")
 console_actions(
     "Replication",
-    Action("Change durability", "postgresql durability"),
-    Action("Configure a replica", "postgresql configure-node", rare=True),
-    Action("Show status", "postgresql status", without=["check"], rare=True),
     Action("List slots", "postgresql slot-list", rare=True),
     Action("Create a slot", "postgresql slot-create", rare=True),
     Action("Synchronize logical slots", "postgresql slot-sync", rare=True),
-    Action("Rebuild a replica", "postgresql rebuild", destructive=True),
     Action("Drop a slot", "postgresql slot-drop", rare=True, destructive=True),
     Action("Promote a standby cluster", "postgresql promote", rare=True, destructive=True),
 )
