@@ -17,7 +17,7 @@ from clussvc.plugin.commands.session import CommandFailed, Session
 def risks_of(client: ClusterClient, change: Change) -> list[Risk]:
     """Return the risks in the node's preview, or a general one for a change whose preview does not show them."""
     if change.is_a(api.node.fence, api.node.confirm_down, api.resource.force_leader, api.operation.abandon):
-        text = f"The answering node runs the previous release, which cannot assess {declaration_of(change).name}."
+        text = f"The contacted node runs the previous release, which cannot assess {declaration_of(change).name}."
         return [Risk.of(RiskKind.LOSES_DATA, "not-assessed", text)]
     try:
         if change.is_a(api.configuration.apply):

@@ -769,7 +769,7 @@ class ClusterClient:
         except (ChannelLost, CallRejected) as problem:
             connected.close()
             if isinstance(problem, CallRejected) and object_ not in WORDS:
-                message = f"The answering node cannot serve {object_}: {problem}"
+                message = f"The contacted node cannot serve {object_}: {problem}"
                 raise ClusterError("plugin-unavailable", message, remote=True) from problem
             raise ClusterError(
                 "cannot-connect",

@@ -72,12 +72,12 @@ def set_attributes(name: str, values: dict[str, str | None], transient: bool = F
 
 @OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def pause(name: str | None = None) -> None:
-    """Pause the node: it keeps its groups and accepts no others."""
+    """Cordon the node: it keeps its groups and accepts no others."""
 
 
 @OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def drain(name: str | None = None) -> None:
-    """Pause the node and move its groups to other nodes where possible."""
+    """Cordon the node and move its groups to other nodes where possible."""
 
 
 @OBJECT.query()
@@ -137,7 +137,7 @@ def clear_quarantine(name: str) -> None:
 
 @OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def clear_failures(name: str) -> None:
-    """Forget the node's recent pauses, lease losses and crashes, also of monitors, and those that all nodes shared."""
+    """Forget the node's recent stalls, lease losses and crashes, also of monitors, and those that all nodes shared."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE + LESS_PROTECTION)

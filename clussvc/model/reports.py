@@ -431,7 +431,7 @@ def node_is_paused(node: str) -> Report:
     return Report.of(
         "node-paused",
         Win32.NODE_PAUSED,
-        "Node {node} is paused and accepts no groups; '{command}' ends the pause.",
+        "Node {node} is paused and accepts no groups; '{command}' uncordons it.",
         node=node,
         command=Suggestion("node resume", node),
     )

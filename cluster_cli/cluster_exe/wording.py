@@ -12,7 +12,7 @@ from cluster_cli.cluster_exe.spec import ObjectSpec
 from cluster_cli.cluster_exe.syntax import is_option, object_in
 from cluster_cli.output import render
 
-_SLASH_OPTION: Final = re.compile(r"(?<![^\s'(])/([a-z]+)(?![\w/-]|\.\w)(:(?=\S))?")
+_SLASH_OPTION: Final = re.compile(r"(?<![^\s'(\[])/([a-z]+)(?![\w/-]|\.\w)(:(?=\S))?")
 
 
 def has_slash(args: Sequence[str]) -> bool:

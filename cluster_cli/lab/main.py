@@ -35,7 +35,7 @@ HICCUP_S_MAX: Final = 600
 _ON_MACHINES: Final = {
     "crash": "power off a machine; its files are kept",
     "boot": "power on a machine; the cluster service starts if it is enabled",
-    "freeze": "pause all processes of a machine",
+    "freeze": "stall a machine until thaw",
     "thaw": "undo freeze",
     "stop": "stop the cluster service of a machine cleanly",
     "kill": "kill the cluster service of a machine with SIGKILL",
@@ -125,7 +125,7 @@ def _parser() -> argparse.ArgumentParser:
     slow.add_argument("machine", help="NODE1, 1, site1, or all")
     slow.add_argument("words", nargs=1, type=_number("a number of milliseconds", slow_disks.DELAY_MS_MAX), metavar="MS")
     stall = actions.add_parser("stall", help="make the switch forward nothing for a while; all links stay up")
-    pause = actions.add_parser("pause", help="pause a machine for a while, as a hypervisor does")
+    pause = actions.add_parser("pause", help="stall a machine for a while, as a hypervisor does")
     pause.add_argument("machine", help="NODE1, 1, site1, or all")
     for action in (stall, pause):
         action.add_argument("words", nargs=1, type=_seconds, metavar="SECONDS")

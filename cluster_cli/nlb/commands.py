@@ -367,7 +367,7 @@ def _local_report(invocation: NlbInvocation, session: Session) -> Screen:
     clusters, host = _clusters(invocation, session), invocation.scope.host
     if host and not all(_is_answering_host(cluster, host) for cluster in clusters):
         command = f"nlb {invocation.command}"
-        problem = f"'{command}' reports only on the answering node, and cannot select the host {host!r}"
+        problem = f"'{command}' reports only on the contacted node, and cannot select the host {host!r}"
         raise CommandFailed(
             Win32.INVALID_PARAMETER,
             f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.",

@@ -374,7 +374,7 @@ def _cluster_scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
     if words == ["all", "local" if local else "global"]:
         return HostScope()
     if local and words == ["all", "global"]:
-        raise SyntaxProblem(f"'nlb {spec.name}' reports only on the answering node; 'nlb health' shows all hosts.")
+        raise SyntaxProblem(f"'nlb {spec.name}' reports only on the contacted node; 'nlb health' shows all hosts.")
     _check_count(spec, rest, 0, 1)
     if not rest or rest[0].casefold() == "all":
         return HostScope()

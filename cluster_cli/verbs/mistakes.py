@@ -20,7 +20,7 @@ def of_unknown_command(line: Words) -> str:
     subject = aliases.subject_of(line.path[0])
     if (subject, word) == ("node", "rename"):
         return NO_NODE_RENAME
-    if line.rest[1:] and aliases.verb_of(subject, line.rest[1]) and not guesses.is_keyword(word):
+    if line.rest[1:] and aliases.verb_of(subject, line.rest[1]) and not guesses.resembles_verb(subject, word):
         return _with_advice("The command goes before the name", meant, subject)
     return _with_advice(f"'cluster {subject}' has no command {word!r}", meant, subject)
 

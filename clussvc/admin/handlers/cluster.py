@@ -268,7 +268,7 @@ class ClusterHandler(Handler):
     def force_quorum(self, node_name: str) -> str:
         node = self.node(node_name)
         if not node_name or node.id != self.access.node_id() or self.access.view().read_only_switch != "fixquorum":
-            raise BadArgument("Name the answering node, which must have been started with fixquorum.")
+            raise BadArgument("Name the node that you contact, which must have been started with fixquorum.")
         if not self.caller.local:
             # Without quorum, this node may not know that the caller's certificate was revoked.
             raise BadArgument("Quorum can only be forced locally; run the command on {node}.", node=node.name)

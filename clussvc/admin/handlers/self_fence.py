@@ -41,7 +41,7 @@ class SelfFenceHandler(Handler):
         if timeouts_s:
             self.notes.append(
                 f"A watchdog resets a hung machine after {min(timeouts_s)} s, when its groups have already failed over."
-                " It also resets one that is paused that long while its clock runs on; the method sysrq never does."
+                " It also resets one that stalls that long while its clock runs on; the method sysrq never does."
             )
         return SetSelfFencing(setting=method)
 

@@ -101,7 +101,12 @@ def _own(data: MetricsInput) -> Iterator[Metric]:
     )
     timing = data.config.timing
     times = [("lease", timing.lease_ms / 1000), ("down_after", timing.down_after_ms() / 1000)]
-    yield build.gauge("timing_seconds", "The current lease, and the silence after which a node is down.", "type", times)
+    yield build.gauge(
+        "timing_seconds",
+        "The current lease, and the time without heartbeats after which a node is down.",
+        "type",
+        times,
+    )
     text = "The longest stall of the node since its service started."
     yield build.gauge("worst_stall_seconds", text, "", [(view.worst_stall_ms / 1000,)])
     yield build.counter("stalls", "Stalls of the node that lasted at least half a lease.", "", [(view.stalls,)])

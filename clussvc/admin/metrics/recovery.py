@@ -20,7 +20,7 @@ def recovery_families(build: FamilyBuilder, found: Assessment) -> Iterator[Metri
     armed = [(node.name, len(node.self_fence_methods)) for node in nodes if config.self_fencing and node.up]
     yield build.gauge("node_self_fence_methods", "The node's working methods while self-fencing is on.", "node", armed)
     avoided = unstable_nodes(config)
-    text = "Whether groups prefer other nodes, because the node keeps pausing or losing its lease."
+    text = "Whether groups prefer other nodes, because the node keeps stalling or losing its lease."
     yield build.gauge("node_avoided", text, "node", [(node.name, node.id in avoided) for node in nodes])
     yield from _recovery_gauges(build, found)
 

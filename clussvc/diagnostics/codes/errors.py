@@ -518,7 +518,7 @@ RESOURCES: Final = {
     "not-prepared": "The command that prepares the application on the node has failed.",
     "not-ready": "A prerequisite of the resource is missing, or its server did not become ready.",
     "not-resumed not-thawed": "A suspended resource cannot continue, and is restarted.",
-    "not-stopped still-running": "Processes, a mount or a volume of the resource could not be stopped or released.",
+    "not-stopped still-running": "Processes, a mount or a volume of the resource could not be stopped or detached.",
     "not-undone": "What a crashed resource monitor has left of the resource is still being cleaned up.",
     "other-disk": "The disk has another file system or signature than the resource's properties name.",
     "override-failed": "The systemd drop-in with which the cluster controls the unit cannot be written.",

@@ -53,7 +53,7 @@ CAUSES: Final = {
     "no-successor": "The database would have no replica that can take over.",
     "no-tie-breaker": "Without the witness, the loss of half of the voters stops all groups.",
     "node-down": "The node that is to be patched is not up.",
-    "not-assessed": "The answering node runs the previous release, which cannot assess the request.",
+    "not-assessed": "The contacted node runs the previous release, which cannot assess the request.",
     "not-strict": "The database would leave strict mode, and acknowledge commits that only the primary has.",
     "operation": "The plan of an operation names something that would be lost.",
     "overwrites-backup": "An existing backup file would be overwritten.",

@@ -19,14 +19,15 @@ def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterato
     config = outlook.config
     for provider, kind in providers(config, group):
         state = PROVIDER_STATES[outlook.best_offer(provider).key]
-        yield f"It depends on {provider.name} ({kind.description}), which {state}."
+        yield f"{group.name} depends on {provider.name} ({kind.description}), which {state}."
     users = [f"{each.name} ({kind.description})" for each, kind in dependents(config, group) if not each.instance_of]
     if users:
         yield f"Dependent groups: {', '.join(users)}."
     if group.node_conditions:
-        yield f"It runs only on nodes where {' and '.join(group.node_conditions)}."
+        yield f"{group.name} runs only on nodes where {' and '.join(group.node_conditions)}."
     if (moves := recent_moves(group, now_ms)) > 1:
-        yield f"It has moved {moves} times in the last {PERIOD_MS // 60_000} minutes for a dependency or a condition."
+        period = f"in the last {PERIOD_MS // 60_000} minutes"
+        yield f"{group.name} has moved {moves} times {period} for a dependency or a condition."
     if group.failover_follows:
         yield f"In a failover it goes to the node of {group.failover_follows} if it can."
     used, priority = demand(config, group), outlook.precedence.priority(group)
@@ -35,7 +36,7 @@ def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterato
     elif used or priority != DEFAULT_PRIORITY:
         yield f"Priority: {priority}."
     if group.uses:
-        yield f"It uses {', '.join(group.uses)} of its node's limits."
+        yield f"{group.name} uses {', '.join(group.uses)} of its node's limits."
     classes = {name for name in used if name.startswith(CLASS_PREFIX)}
     others = (each for each in config.groups.values() if classes and each.id not in (group.id, group.instance_of))
     if apart := [each.name for each in others if not each.instance_of and classes & demand(config, each).keys()]:

@@ -102,7 +102,11 @@ def _owner(config: Config, group: Group) -> str:
     owner = config.node_name(group.owned)
     if group.move is None:
         return f"{owner} owns {group.name}."
-    to = config.node_name(group.move.to) if group.move.to is not None else "a node that is chosen after its release"
+    to = (
+        config.node_name(group.move.to)
+        if group.move.to is not None
+        else "a node that is chosen once the group has stopped"
+    )
     if turn := awaited_turn(config, group):
         return f"{owner} owns {group.name}, which will move to {to}: {group.move.because}; {turn}."
     return f"{owner} owns {group.name}, which is moving to {to}: {group.move.because}."
@@ -170,16 +174,16 @@ def _preference(group: Group, node: NodeId) -> str:
 def _next_owner_text(config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int) -> str:
     """Describe where the planner puts an unowned group, or would put an owned one that has to fail over."""
     if (wait := wait_of(config, group, now_ms)) is not None:
-        return f"It {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
+        return f"{group.name} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
     if group.owned is None:
         planned = plan(config, now_ms=now_ms)
         for update in planned.updates:
             if isinstance(update, AssignGroup) and update.group == group.id:
-                return f"It goes to {config.node_name(update.to)}: {update.because}."
+                return f"{group.name} goes to {config.node_name(update.to)}: {update.because}."
         for blocked in planned.blocked:
             if blocked.group == group.id:
-                return f"It is blocked, because {blocked.because}."
-        return f"It is waiting: {planned.waiting[group.id]}."
+                return f"{group.name} is blocked, because {blocked.because}."
+        return f"{group.name} is waiting: {planned.waiting[group.id]}."
     if reason := maintenance_reason(config, group):
         return f"If a resource fails, no action is taken: {reason}."
     choice = choose_target(
@@ -232,11 +236,12 @@ def _policies(
     if left := len(failovers_in_period(group, now_ms, of_networks=True)):
         times = "once" if left == 1 else f"{left} times"
         yield (
-            f"It moved {times} in the last {group.failover_period_h} h because of a network failure, which is "
-            "counted separately."
+            f"{group.name} moved {times} in the last {group.failover_period_h} h because of a network failure, "
+            "which is counted separately."
         )
     if group.halted:
-        yield f"It failed over too often and is kept offline; {_retry_text(config, allowance, now_ms)}."
+        retry = _retry_text(config, allowance, now_ms)
+        yield f"{group.name} failed over too often and is kept offline; {retry}."
     if group.failover is not None:
         waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
         yield f"A failover was requested: {group.failover.because}{waits}."
@@ -352,7 +357,7 @@ def _explain_parallel(config: Config, group: Group, now_ms: int, uptimes: Uptime
 def _instances(config: Config, group: Group, instances: list[Group]) -> str:
     if group.owned is not None:
         return (
-            f"{config.node_name(group.owned)} still owns {group.name}; its instances are created after it is released."
+            f"{config.node_name(group.owned)} still owns {group.name}; its instances are created after it has stopped."
         )
     if not instances:
         return f"{group.name} is parallel and has no instances, because it has no resources."
@@ -365,7 +370,7 @@ def _instances(config: Config, group: Group, instances: list[Group]) -> str:
 
 def _instance_count_text(config: Config, group: Group, resources: list[Resource]) -> str:
     if not group.parallel:
-        return "It is changing to a failover group; its instances are stopped first."
+        return f"{group.name} is changing to a failover group; its instances are stopped first."
     count = len(possible_nodes(config, group.id)) if resources else 0
     limit = f"at most {group.max_instances} (MaxInstances)" if group.max_instances else "no limit (MaxInstances is 0)"
     return f"One instance per node: {count} possible owners, {limit}."

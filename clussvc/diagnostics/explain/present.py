@@ -105,7 +105,7 @@ def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
     if resource.description:
         yield f"Description: {resource.description}"
     for disk, because in implied_reasons(config, resource).items():
-        yield f"It starts after {disk} and stops before it, because {because}."
+        yield f"{resource.name} starts after {disk} and stops before it, because {because}."
     locations = found.data.owned_by(config.groups[resource.group])
     yield from (location.text for location in locations if location.resource == resource.name)
     problems = own_problems(found, resource)

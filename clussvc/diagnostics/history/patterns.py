@@ -33,7 +33,7 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
         "loses its lease while running",
         "Run 'cluster validate-timing' on it, and check its network.",
     ),
-    "node.stalled": (2, "stalls repeatedly", "Find out what pauses {name}, or raise MinimumLease or FailoverDelay."),
+    "node.stalled": (2, "stalls repeatedly", "Find out what stalls {name}, or raise MinimumLease or FailoverDelay."),
     "node.trouble": (1, "had a fault while it was running", "Fix the reported problem."),
     "node.fencing-failed": (1, "could not be fenced", "Test its fence devices: cluster fence test NAME"),
     "network.contact-lost": (6, "is flapping", "Check for a bad cable or port, or an overloaded switch."),

@@ -236,7 +236,7 @@ def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
         left_s = patience_s - (snapshot.now_ms - since_ms) // 1_000
         if left_s > 0 and patience_s > config.fencing_delay_s:
             return problem(
-                cause=f"its owner {owner} is silent, and is fenced when its groups stop waiting, in about {left_s} s",
+                cause=f"its owner {owner} is unreachable, and is fenced after the FailoverDelay, in about {left_s} s",
                 since_ms=since_ms,
                 next_step=advice("To end the wait:", "group move", group=_leader(config, group).name),
             )

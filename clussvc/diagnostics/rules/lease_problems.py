@@ -117,7 +117,7 @@ def _next_step(node: Node, last: Interruption, suspect: str) -> str:
 
 def _remedy(last: Interruption, suspect: str) -> str:
     if last.is_pause:
-        return f"Find out what pauses {suspect}, such as snapshots, migrations or swapping."
+        return f"Find out what stalls {suspect}, such as snapshots, migrations or swapping."
     if last.kind is InterruptionKind.CRASH:
         return f"Check the power supply and the system log of {suspect}."
     return f"Check the network, disk and hypervisor of {suspect}."

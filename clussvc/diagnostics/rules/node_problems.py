@@ -242,7 +242,7 @@ def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
             yield problem(
                 code="node-paused",
                 summary=f"{name} is paused",
-                cause="it accepts no groups",
+                cause="it is cordoned, and accepts no groups",
                 next_step=paused_advice(config, node)
                 or advice("When its maintenance is over:", "node resume", node=name),
             )

@@ -60,9 +60,13 @@ def _remedy(group: Group, outage: ExpectedOutage) -> str:
         check = command("simulate", "node", outage.node, "down")
         return f"Start any node that is down, or add a node, a witness or possible owners. Check with: {check}"
     if outage.backlog_ms:
-        return f"{_REMEDIES['backlog']}. A shorter wait would not help, because the replay continues during it."
+        return (
+            f"{_REMEDIES['backlog']}. A shorter FailoverDelay would not help, because the replay continues during it."
+        )
     if outage.wait_reason is WaitReason.SET and outage.total_ms - outage.wait_ms <= outage.recovery_time_ms:
-        return f"Let the cluster fit the wait: {command('group', 'set', group.name, 'FailoverDelay=measured')}"
+        return (
+            f"Let the cluster choose the FailoverDelay: {command('group', 'set', group.name, 'FailoverDelay=measured')}"
+        )
     parts = parts_of(outage)
     return f"{_REMEDIES[max(parts, key=parts.__getitem__)]}, or raise the RecoveryTime."
 

@@ -14,7 +14,7 @@ from clussvc.model.suggestions import command
 TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
 NAMED_MAX: Final = 3
-_EFFECT: Final = "If its node loses contact with the cluster even briefly, the group is restarted instead of paused."
+_EFFECT: Final = "If its node loses contact with the cluster even briefly, the group is restarted instead of suspended."
 
 
 def suspension_findings(config: Config, wanted: Collection[GroupId], answers: Answers) -> Iterator[Problem]:

@@ -47,7 +47,7 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         text = f"{name} has stalled for up to {stall_ms} ms since its start, and the lease tolerates {tolerated_ms} ms."
         lease_ms = lease_for_pause(worst_ms + timing.heartbeat_interval_ms)
         if lease_ms is None:
-            remedy = "Find out what paused the machine."
+            remedy = "Find out what stalled the machine."
         elif timing.adaptive:
             remedy = (
                 "Groups are suspended meanwhile, and fail over unless they wait. To avoid that at the cost of slower"

@@ -8,7 +8,7 @@ from clussvc.model.user_input.phrases import joined
 
 
 class OutOfServiceNow(Fact, code="out-of-service-now"):
-    """The answering node is out of service. Its outage is recorded only when it has rejoined."""
+    """The contacted node is out of service. Its outage is recorded only when it has rejoined."""
 
     node: str
     since_ms: int

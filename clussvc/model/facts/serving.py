@@ -47,12 +47,12 @@ class CommitsWait(Fact, code="commits-wait"):
 
 
 class OwnerPaused(Fact, code="owner-paused"):
-    """The group's node was paused, and kept its lease."""
+    """The group's node stalled, and kept its lease."""
 
     node: str
 
     def wording(self) -> str:
-        return f"{self.node} was paused or overloaded"
+        return f"{self.node} stalled"
 
 
 class OwnerHeardNobody(Fact, code="owner-heard-nobody"):

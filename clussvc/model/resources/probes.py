@@ -12,7 +12,7 @@ from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 
 PROBE_TOPIC: Final = "probe"
 """The topic of the inquiry between nodes."""
-TAKEOVER_GUIDE: Final = "the guide 'Taking over a running Pacemaker cluster' (getting-started/pacemaker-takeover)"
+TAKEOVER_GUIDE: Final = "the manual's guide to migrating from Pacemaker"
 
 
 class Evidence(Enum):

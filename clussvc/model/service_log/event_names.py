@@ -60,7 +60,7 @@ HISTORY: Final = {
     "group.needs_quorum": "A farm has got a resource or a constraint with which it cannot run without quorum.",
     "group.failures_cleared": "The fail counts of a group were reset.",
     "group.instance_added group.instance_removed": "A parallel group gained or lost an instance.",
-    "group.moving group.released": "A move has begun, or the former owner has released the group.",
+    "group.moving group.released": "A move has begun, or the former owner has stopped the group.",
     "group.placed": "A group got its first owner, or was assigned to the same node again.",
     "group.moved": "A group has a new owner.",
     "group.online": "A group is online.",
@@ -96,11 +96,11 @@ HISTORY: Final = {
     "node.fenced node.fencing-failed node.fencing-cancelled": (
         "A node was fenced, could not be fenced, or no longer has to be."
     ),
-    "node.paused node.resumed": "A node was paused or drained, or was resumed.",
+    "node.paused node.resumed": "A node was cordoned or drained, or was resumed.",
     "node.quarantined": "A node was quarantined for failing too often.",
     "node.quarantine-cleared": "The quarantine of a node ended.",
-    "node.unstable": "A node keeps pausing or losing its lease, so groups prefer other nodes.",
-    "node.stable": "The pauses and lease losses of a node have expired, or were cleared.",
+    "node.unstable": "A node keeps stalling or losing its lease, so groups prefer other nodes.",
+    "node.stable": "The stalls and lease losses of a node have expired, or were cleared.",
     "node.quorum-unusable node.quorum-usable": "A node cannot use the quorum disk or witness, or can again.",
     "node.unready node.ready": "A node cannot run a resource, or can again.",
     "node.stalled": "A node was stalled for a large part of its lease.",
@@ -126,7 +126,7 @@ HISTORY: Final = {
     "resource.event": "A resource reports something that has happened once.",
     "timing.lengthened timing.shortened": "The timing profile auto has changed the lease and the detection time.",
     "type.registered type.deleted": "A resource type was registered or unregistered.",
-    "history.gap": "The answering node lacks some events.",
+    "history.gap": "The contacted node lacks some events.",
 }
 """The events of the event history."""
 
@@ -145,7 +145,7 @@ LOCAL: Final = {
     "quorum.disk-lost quorum.disk-reached": "The node cannot use the quorum disk, or can again.",
     "quorum.disk-rewritten": "The quorum disk was overwritten.",
     "quorum.owned quorum.lost": "The node owns the quorum disk, or no longer does.",
-    "quorum.tie quorum.tie-broken": "The other of two nodes is silent, or this node continues without it.",
+    "quorum.tie quorum.tie-broken": "The other of two nodes is unreachable, or this node continues without it.",
     "resource.log": "A resource has logged a line.",
     "timing.reverting": "The node returns to the previous timing profile, because the new one has failed.",
     "witness.lost witness.reached": "The node cannot reach the witness, or can again.",

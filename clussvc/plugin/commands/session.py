@@ -362,7 +362,7 @@ def _refuse_changing_job(packages: Packages, start: Query[Any]) -> None:
 def _not_supported() -> CommandFailed:
     return CommandFailed(
         Win32.NOT_SUPPORTED,
-        "The answering node runs an earlier release, which does not support this command.",
+        "The contacted node runs an earlier release, which does not support this command.",
         "not-supported",
     )
 

@@ -386,7 +386,7 @@ class _MonitorProcess:
             # The monitor's death would close the sockets of its children, and it may be unable to exit.
             assert self._release is not None
             self._release.make_harmless(self._run_dir)
-            self._kill(f"it was {stuck} while its resources had to be released")
+            self._kill(f"it was {stuck} while its resources had to be stopped")
 
     def _follow_release(self, message: MonitorReport | Pong) -> None:
         with self._lock:

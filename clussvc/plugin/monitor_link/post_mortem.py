@@ -43,7 +43,7 @@ def describe_hang(pid: int, before: ThreadSamples, now: ThreadSamples) -> str:
     used_s = {key: thread.computed_ms / 1000 for key, thread in used.items()}
     main_s = used_s.pop(pid, 0.0)
     return (
-        f"its main thread is {describe_state(pid)} and used {main_s:.2f} s of CPU time during the silence;"
+        f"its main thread is {describe_state(pid)} and used {main_s:.2f} s of CPU time since its last reply;"
         f" {len(used_s)} other threads used {sum(used_s.values()):.2f} s, the busiest"
         f" {max(used_s.values(), default=0):.2f} s; all waited {queued_s:.2f} s for a processor;"
         f" the load average is {os.getloadavg()[0]:.1f}"

@@ -116,7 +116,7 @@ class _Release:
                 names = ", ".join([*map(describe_process, pids), *others])
                 raise ClusterError(
                     "still-running",
-                    f"the disk of {self._disk.point} cannot be released: it is still used by {names}. The group stays"
+                    f"the disk of {self._disk.point} cannot be detached: it is still used by {names}. The group stays"
                     " on this node until that use ends",
                 )
             if self._disk.kills_users:

@@ -104,7 +104,7 @@ properties.declare("fence", "fence", DEVICE)
 @query("fence agents")
 @argument("agent", Word("agent"), required=False)
 def agents(session: Session, agent: str | None) -> Screen:
-    """List the fence agents of the answering node, or the parameters of one."""
+    """List the fence agents of the contacted node, or the parameters of one."""
     if agent is None:
         names = session.call(api.fence.agents())
         return Screen(text="\n".join(names) or "No fence agents are installed.", data=names)

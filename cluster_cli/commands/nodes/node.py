@@ -148,7 +148,7 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
 @change("node pause")
 @_NAME
 def pause(session: Session, node: str | None) -> Screen:
-    """Assign no more groups to a node. It keeps those it has."""
+    """Cordon a node: it keeps its groups, and gets no new ones."""
     name = name_or_local(session, node)
     session.progress(f"Pausing node '{name}'...\n")
     session.change(api.node.pause(name))
@@ -158,7 +158,7 @@ def pause(session: Session, node: str | None) -> Screen:
 @change("node drain")
 @_NAME
 def drain(session: Session, node: str | None) -> Screen:
-    """Pause a node and move its groups to other nodes.
+    """Cordon a node and move its groups to other nodes.
 
     In a script without --wait or --timeout, it returns while the groups are still moving.
     """
@@ -213,7 +213,7 @@ def _drain_outcome(
 @change("node resume")
 @_NAME
 def resume(session: Session, node: str | None) -> Screen:
-    """End a pause or drain. The drained groups return.
+    """Uncordon a paused or drained node. The drained groups return.
 
     In a script without --wait or --timeout, it returns while the groups are still moving.
     """
@@ -505,7 +505,7 @@ def confirm_down(session: Session, node: str) -> Screen:
 @change("node clear-failures")
 @_NAME
 def clear_failures(session: Session, node: str) -> Screen:
-    """Forget a node's recent pauses, lease losses and monitor crashes, so that groups may fail back to it."""
+    """Forget a node's recent stalls, lease losses and monitor crashes, so that groups may fail back to it."""
     session.change(api.node.clear_failures(node))
     return common.table(session, "node", node)
 
@@ -513,7 +513,7 @@ def clear_failures(session: Session, node: str) -> Screen:
 @change("node clear-quarantine")
 @_NAME
 def clear_quarantine(session: Session, node: str) -> Screen:
-    """Readmit a node that was quarantined for failing too often."""
+    """End the quarantine of a node that has failed too often."""
     session.change(api.node.clear_quarantine(node))
     return common.table(session, "node", node)
 

@@ -37,7 +37,7 @@ def translate_nodes(cib: Cib, plan: ImportPlan, cluster_nodes: Sequence[str]) ->
         values = cib.values(element, "instance_attributes")
         node.paused = flag(values, "standby")
         if node.paused:
-            plan.note(label(element), "it is in standby, so the import pauses it")
+            plan.note(label(element), "it is in standby, so the import cordons it")
         if flag(values, "maintenance"):
             plan.report(label(element), "it is in maintenance; see 'cluster maintenance on --node NAME'")
         node.attributes = {name: values[name] for name in values if name not in ("standby", "maintenance")}

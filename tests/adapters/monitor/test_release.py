@@ -214,7 +214,7 @@ def test_a_monitor_whose_resource_holds_the_interpreter_is_killed_in_a_release(g
     wait_until((tmp_path / "hangs").exists, "the script hangs")
     demand_release(guarded)
 
-    assert "had to be released" in guarded.wait(MonitorDied).why
+    assert "had to be stopped" in guarded.wait(MonitorDied).why
 
 
 def test_a_change_that_only_a_monitor_can_undo_is_not_harmless(tmp_path: Path):

@@ -39,7 +39,7 @@ def consent_refusal(access: ClusterAccess, before: Config, after: Config) -> Rep
                 "disk-unprotected",
                 Win32.INVALID_PARAMETER,
                 "Resource {resource!r} is not known to be protected: {disk} has no reservation or lock that the"
-                " cluster can use, and there is no fence device for {nodes}. A paused machine that resumes after a"
+                " cluster can use, and there is no fence device for {nodes}. A stalled machine that resumes after a"
                 " failover could damage the data. Create a fence device for each node, or accept the risk with the"
                 " common property FencingRequired=0 of the resource (with a template: fencing_required=0)."
                 "{unchanged}",

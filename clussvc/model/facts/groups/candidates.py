@@ -409,7 +409,7 @@ class NoNodeWithoutInstance(Fact, code="no-node-without-instance"):
 
 
 class CandidateIsUnstable(Fact, code="candidate-is-unstable"):
-    """The node ranks last, because it keeps pausing or losing its lease."""
+    """The node ranks last, because it keeps stalling or losing its lease."""
 
     node: str
     series: Text

@@ -55,7 +55,7 @@ class InstanceIsNew(Fact, code="instance-is-new"):
 
 
 class BecomingParallel(Fact, code="becoming-parallel"):
-    """The owner must release the group, so that its instances can be created."""
+    """The owner must stop the group, so that its instances can be created."""
 
     group: str
 

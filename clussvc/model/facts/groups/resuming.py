@@ -90,7 +90,7 @@ class PartnerTerminated(Fact, code="resume-partner-terminated"):
 
 
 class ReleasedLate(Fact, code="overlap-released-late"):
-    """The node released a group after its lease and its release budget had passed."""
+    """The node stopped a group too long after its lease had expired."""
 
     def wording(self) -> str:
         return "the node took too long to stop its resources after it had lost its lease"
@@ -100,7 +100,7 @@ class DeclaredDownInLease(Fact, code="overlap-declared-down"):
     """The node was declared down while its own clock still showed a lease."""
 
     def wording(self) -> str:
-        return "the node was declared down while its own clock still showed a lease, as after a pause"
+        return "the node was declared down while its own clock still showed a lease, as after a stall"
 
 
 class LeftRunning(Fact, code="overlap-left-running"):

@@ -199,7 +199,7 @@ class DiskReleased(Fact, code="quorum-disk-released"):
     """The owner has given up the quorum disk."""
 
     def wording(self) -> str:
-        return "it was released"
+        return "it was given up"
 
 
 class DiskLeaseExpired(Fact, code="disk-lease-expired"):

@@ -181,7 +181,7 @@ class OwnerRejoined(Fact, code="owner-rejoined"):
     node: str
 
     def wording(self) -> str:
-        return f"{self.node} rejoined and released its groups"
+        return f"{self.node} stopped its groups and rejoined"
 
 
 class OwnerIsStopping(Fact, code="owner-is-stopping"):

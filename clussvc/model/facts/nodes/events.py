@@ -23,7 +23,7 @@ class NodeWentDown(Fact, code="node.down"):
     """No heartbeats could be counted until just before."""
 
     def wording(self) -> str:
-        earlier = " Quorum had only just returned, so the silence was not measured before."
+        earlier = " Quorum had only just returned, so the node may have been unreachable for longer."
         return f"Node {self.node} went down: {self.because}.{earlier if self.follows_quorum_loss else ''}"
 
 
@@ -56,7 +56,7 @@ class NodeTrouble(Fact, code="node.trouble"):
 
 
 class NodePaused(Fact, code="node.paused"):
-    """A node was paused, and accepts no new groups."""
+    """A node was cordoned, and accepts no new groups."""
 
     node: str
 
@@ -65,14 +65,14 @@ class NodePaused(Fact, code="node.paused"):
 
 
 class NodeDrained(NodePaused, code="node.paused.drain"):
-    """A node was paused, and its groups move to other nodes."""
+    """A node was cordoned, and its groups move to other nodes."""
 
     def wording(self) -> str:
         return f"Node {self.node} is paused for a drain."
 
 
 class NodePausedForPatching(NodePaused, code="node.paused.patching"):
-    """A node was paused by a patch run."""
+    """A node was cordoned by a patch run."""
 
     def wording(self) -> str:
         return f"Node {self.node} is paused for patching."

@@ -8,19 +8,19 @@ from clussvc.model.service_log.lines import format_duration, format_time
 
 
 class Stalled(Fact, code="stalled"):
-    """The node was paused or overloaded for so long that it had to stop its groups."""
+    """The node stalled for so long that it had to stop its groups."""
 
     effect: Text
     """What the node found when it continued."""
 
     def wording(self) -> str:
         if QuorumLoss.occurs_in(self.effect):
-            return "it was stalled (paused or overloaded) for so long that its lease expired"
+            return "it was stalled for so long that its lease expired"
         return f"it was stalled, and {self.effect}"
 
 
 class StallTolerated(Fact, code="stall-tolerated"):
-    """The node was paused or overloaded, and kept its groups."""
+    """The node stalled, and kept its groups."""
 
     def wording(self) -> str:
         return "it was stalled, and kept its lease"

@@ -118,7 +118,7 @@ class ReleaseOverdue(Fact, code="release-overdue"):
     """A node that left the cluster could not stop its resources in time."""
 
     def wording(self) -> str:
-        return "resources were not terminated within the release budget"
+        return "resources were not terminated in time after the lease had ended"
 
 
 class StopOverdue(Fact, code="stop-overdue"):

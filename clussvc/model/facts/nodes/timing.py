@@ -8,7 +8,7 @@ from clussvc.model.facts.fact import Fact, Text
 
 
 class StalledFor(Fact, code="stalled-for"):
-    """The node was paused or overloaded."""
+    """The node stalled: its machine did not run, or was overloaded."""
 
     stall_ms: int
 
@@ -192,7 +192,7 @@ class TypeStopsSlowly(Fact, code="type-stops-slowly"):
     type: str
 
     def wording(self) -> str:
-        return f"resources of the type {self.type} need the full release budget"
+        return f"resources of the type {self.type} need more time to stop than a shorter lease allows"
 
 
 class QuietPeriodPassed(Fact, code="quiet-period-passed"):
@@ -252,7 +252,7 @@ class TimingReverting(Fact, code="timing.reverting"):
 
 
 class NodeStalled(Fact, code="node.stalled"):
-    """A node was paused or overloaded for at least half a lease."""
+    """A node stalled for at least half a lease."""
 
     node: str
     stall_ms: int
@@ -262,9 +262,8 @@ class NodeStalled(Fact, code="node.stalled"):
 
     def wording(self) -> str:
         others = f", after {self.unreported} more since its previous report" if self.unreported else ""
-        return (
-            f"{self.node} stalled for {self.stall_ms} ms{others}: its machine was paused or overloaded. {self.advice}"
-        )
+        cause = "its machine did not run, or was overloaded"
+        return f"{self.node} stalled for {self.stall_ms} ms{others}: {cause}. {self.advice}"
 
 
 class MeasuredByNode(Fact, code="measured-by-node"):
@@ -275,29 +274,29 @@ class MeasuredByNode(Fact, code="measured-by-node"):
 
 
 class PauseIsTolerated(Fact, code="pause-is-tolerated"):
-    """The lease outlasts such a pause."""
+    """The lease outlasts such a stall."""
 
     lease_ms: int
     tolerated_ms: int
 
     def wording(self) -> str:
-        return f"The lease of {self.lease_ms} ms tolerates pauses of up to {self.tolerated_ms} ms."
+        return f"The lease of {self.lease_ms} ms tolerates stalls of up to {self.tolerated_ms} ms."
 
 
 class PauseNeedsDelay(Fact, code="pause-needs-delay"):
-    """A FailoverDelay keeps groups on a node that pauses for so long."""
+    """A FailoverDelay keeps groups on a node that stalls for so long."""
 
     delay_ms: int
 
     def wording(self) -> str:
         return (
-            f"A group with FailoverDelay={self.delay_ms // 1000} (seconds) waits out such a pause. With "
+            f"A group with FailoverDelay={self.delay_ms // 1000} (seconds) waits out such a stall. With "
             "FailoverDelay=measured it waits about as long as its start takes, up to 8.5 s."
         )
 
 
 class PauseNeedsProfile(Fact, code="pause-needs-profile"):
-    """The timing profile does not outlast such a pause."""
+    """The timing profile does not outlast such a stall."""
 
     profiles: tuple[str, ...]
     """Those that would."""

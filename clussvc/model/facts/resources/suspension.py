@@ -70,7 +70,7 @@ class StepFailed(PassingObstacle, code="suspension-step-failed"):
 
 
 class StepTimedOut(PassingObstacle, code="suspension-step-timed-out"):
-    """A step of the resource's suspension did not finish within the release budget."""
+    """A step of the resource's suspension did not finish in time."""
 
     step: str
 
@@ -79,7 +79,7 @@ class StepTimedOut(PassingObstacle, code="suspension-step-timed-out"):
 
 
 class NotFrozen(PassingObstacle, code="processes-not-frozen"):
-    """The kernel did not freeze the resource's processes within the release budget."""
+    """The kernel did not freeze the resource's processes in time."""
 
     pid: int = 0
     """A process in uninterruptible sleep; 0 if there was none."""

@@ -33,7 +33,7 @@ class ClonedTooOften(Fact, code="mariadb-cloned-too-often"):
     def wording(self) -> str:
         return (
             f"it was cloned {self.clones} times in {self.period_ms / 60_000:g} minutes, and again {self.cause}. Remove"
-            " the cause. The next clone follows after a pause, or after a restart of the resource"
+            " the cause. The next clone follows after a delay, or after a restart of the resource"
         )
 
 

@@ -65,7 +65,7 @@ def test_blocked_group_shows_the_planners_reason() -> None:
 
     assert answer.owner == "SQL has no owner; its last owner was NODE1."
     assert answer.because == "Reason at the time of its release: NODE1 went down: it is silent."
-    assert answer.next == "It is blocked, because no node can take it: NODE1 is down."
+    assert answer.next == "SQL is blocked, because no node can take it: NODE1 is down."
 
 
 def test_unowned_group_shows_its_next_owner() -> None:
@@ -73,7 +73,7 @@ def test_unowned_group_shows_its_next_owner() -> None:
 
     assert answer.owner == "SQL has no owner."
     assert answer.next == (
-        "It goes to NODE2: the group was created; NODE2 is the first preferred owner that can take it."
+        "SQL goes to NODE2: the group was created; NODE2 is the first preferred owner that can take it."
     )
 
 
@@ -120,7 +120,7 @@ def test_halted_group_shows_its_retry_time() -> None:
     """Only earlier releases halt a group."""
     answer = explained(cluster(group("SQL", 1, halted=True, failover_threshold=1, failovers=(NOW_MS,))))
 
-    assert answer.policies[1] == "It failed over too often and is kept offline; it will be retried at 12:05."
+    assert answer.policies[1] == "SQL failed over too often and is kept offline; it will be retried at 12:05."
 
 
 def test_pending_failover_request_is_shown() -> None:
@@ -239,12 +239,12 @@ def test_parallel_group_without_a_spare_node_shows_the_waiting_instance() -> Non
 def test_group_changing_to_or_from_parallel_is_explained() -> None:
     owned = cluster(group("WEB", 2, group_type="parallel"), resource("SITE", "WEB"))
     assert explain_group(owned, WEB, now_ms=NOW_MS).owner == (
-        "NODE2 still owns WEB; its instances are created after it is released."
+        "NODE2 still owns WEB; its instances are created after it has stopped."
     )
     empty = cluster(group("WEB", group_type="parallel"))
     assert "has no resources" in explain_group(empty, WEB, now_ms=NOW_MS).owner
     running = parallel(1, 2)
     former = with_groups(running, [replace(running.groups[WEB], group_type="failover")])
     assert explain_group(former, WEB, now_ms=NOW_MS).because == (
-        "It is changing to a failover group; its instances are stopped first."
+        "WEB is changing to a failover group; its instances are stopped first."
     )

@@ -171,7 +171,7 @@ def test_owner_that_has_not_returned_from_a_power_loss() -> None:
         NodeDown(node=N2, incarnation=1, voters_version=0, because=HeartbeatTimeout(node="NODE2", silent_ms=900)),
         NOW_MS,
     )
-    assert isinstance(result, Accepted) and "the silence was not measured before" in result.records[0].message
+    assert isinstance(result, Accepted) and "may have been unreachable for longer" in result.records[0].message
     assert [0] == [each["since_ms"] for each in report(result.config, view)["problems"] if each["kind"] == "node"]
 
 

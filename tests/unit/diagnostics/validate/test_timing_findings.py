@@ -40,7 +40,7 @@ def test_a_tolerated_stall_or_a_silent_node_causes_no_warning():
     [
         (AUTO, 1_200, "cluster config set MinimumLease=1600"),
         (FIXED, 1_200, "cluster config set TimingProfile=1600ms"),
-        (FIXED, 90_000, "Find out what paused the machine."),
+        (FIXED, 90_000, "Find out what stalled the machine."),
     ],
 )
 def test_a_longer_stall_gets_a_remedy_that_the_cluster_offers(config, stall_ms, remedy):

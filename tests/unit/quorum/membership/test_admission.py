@@ -110,7 +110,7 @@ def test_a_pause_extends_the_cleanup_deadline(asking):
     asking.paused(900)
 
     assert not asking.overdue(899)
-    assert "release budget" in asking.overdue(900)
+    assert "not terminated in time" in asking.overdue(900)
 
 
 def test_groups_have_a_timeout_to_leave_a_stopping_node(asking):

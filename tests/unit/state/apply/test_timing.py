@@ -141,7 +141,7 @@ def test_disks_and_servers_keep_the_release_budget_of_lan(auto):
 
     floor = lease_floor(replace(auto.config, resources={disk.id: disk}))
 
-    assert (500, "resources of the type Physical Disk need the full release budget") == (floor.lease_ms, floor.because)
+    assert (500, "Physical Disk") == (floor.lease_ms, floor.because.type)
 
 
 @pytest.mark.parametrize("name", ["PostgreSQL Copy", "PostgreSQL Leader", "MariaDB Replica", "MariaDB Primary"])

@@ -38,7 +38,7 @@ def test_blocked_dependent_is_explained_everywhere():
     assert Assessment(config, MEMBER, world.now_ms).headline == "APP cannot start."
     problem = problems(world)["group-blocked"]
     assert (problem.cause, problem.next_step) == (cause, "It starts by itself after: cluster group start DB")
-    assert explain_group(config, "APP", now_ms=world.now_ms).next == f"It cannot start: {cause}."
+    assert explain_group(config, "APP", now_ms=world.now_ms).next == f"APP cannot start: {cause}."
     found = progress.of_group(config, MEMBER, config.groups["APP"], progress.Operation.GROUP_ONLINE)
     assert found.stage is progress.Stage.FAILED
     assert cause in found.why

@@ -175,7 +175,7 @@ def test_a_disk_that_the_kernel_holds_is_not_reported_offline(machine: Machine) 
             machine.driver.send(TerminateResource(resource=resource.resource, epoch=1))
             report = machine.driver.wait_state(resource, ResourceState.FAILED, ResourceState.OFFLINE)
             assert ResourceState.FAILED is report.state
-            assert "cannot be released: it is still used by" in report.detail
+            assert "cannot be detached: it is still used by" in report.detail
         finally:
             output("losetup", "--detach", inner)
         machine.terminate(resource)
