@@ -10,6 +10,7 @@ from cluster_cli.commands import EVERY_DAY, MORE, SECTIONS, installed_subjects
 from cluster_cli.verbs.aliases import is_reserved
 
 COLUMNS: Final = 80
+_TITLE_COLUMNS: Final = 10
 _USAGE: Final = "Usage: cluster COMMAND [ARGS]..."
 _LOGS: Final = "Show the output of a group or a resource, from all nodes."
 
@@ -31,17 +32,17 @@ def first_screen() -> str:
     sections = _sections()
     lines = [_USAGE, *_section(EVERY_DAY, sections.pop(EVERY_DAY)), *_section("Common tasks", TASKS), ""]
     del sections[MORE]
-    lines += [f"{f'{title}:':<10}{' '.join(words)}" for title, words in sections.items()]
+    for title, rows in sections.items():
+        lines.append(f"{title + ':':<{_TITLE_COLUMNS}}{textwrap.shorten(' '.join(rows), COLUMNS - _TITLE_COLUMNS)}")
     lines += ["", "'cluster COMMAND --help' describes a command; 'cluster --help --all' lists all."]
     return "\n".join(lines)
 
 
 def all_subjects() -> str:
     """Return the help with every subject, also those of plug-ins."""
-    installed = {word: subject.help for word, subject in installed_subjects().items() if not is_reserved(word)}
     lines = [_USAGE]
-    for title, rows in {**_sections(), "Plug-ins": installed}.items():
-        lines += _section(title, rows) if rows else []
+    for title, rows in _sections().items():
+        lines += _section(title, rows)
     return "\n".join([*lines, "", *textwrap.wrap(_EPILOG, COLUMNS)])
 
 
@@ -50,6 +51,9 @@ def _sections() -> dict[str, dict[str, str]]:
     sections = {title: {word: subject.help for word, subject in rows.items()} for title, rows in SECTIONS.items()}
     status, *others = sections[EVERY_DAY].items()
     sections[EVERY_DAY] = dict([status, ("logs", _LOGS), *others])
+    installed = {word: subject.help for word, subject in installed_subjects().items() if not is_reserved(word)}
+    if installed:
+        sections["Plug-ins"] = installed
     return sections
 
 

@@ -80,7 +80,8 @@ def test_the_commands_of_the_page_work(cluster, journal):
 
 
 def test_help_completion_and_templates_include_the_package(cluster):
-    for line in ("cluster --help", "cluster /?", "cluster journal --help", "cluster journal /?"):
+    assert "Plug-ins: journal" in cluster.command("cluster --help").output
+    for line in ("cluster --help --all", "cluster /?", "cluster journal --help", "cluster journal /?"):
         assert "Count and trim journals." in cluster.command(line).output
     assert "A file of lines." in cluster.command("cluster template list").output
     for words, offered in ((["jou"], "journal"), (["journal", "t"], "trim"), (["journal", NAME, "/k"], "/keep:")):
