@@ -21,6 +21,7 @@ BUILT_IN: Final = (
         object="PostgreSQL",
         reports_database=True,
         database_type="PostgreSQL Database",
+        synonyms="postgres pg pgsql database db",
     ),
     Manifest(
         word="mariadb",
@@ -29,6 +30,7 @@ BUILT_IN: Final = (
         types=("MariaDB Primary", "MariaDB Reader", "MariaDB Replica"),
         object="MariaDB",
         database_type="MariaDB Database",
+        synonyms="mysql database db",
     ),
     Manifest(
         word="mirror",

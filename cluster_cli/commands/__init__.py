@@ -32,7 +32,9 @@ def _subject_of(manifest: Manifest) -> Subject:
 
 
 _PACKAGED: Final = {manifest.word: _subject_of(manifest) for manifest in BUILT_IN}
-_USUAL_PACKAGES: Final = ("postgresql", "mariadb", "mirror", "volume", "file-server", "task")
+_RARE_PACKAGES: Final = ("application", "replica")
+DATABASES: Final = tuple(manifest.word for manifest in BUILT_IN if manifest.database_type)
+"""The subjects of the database engines."""
 
 EVERY_DAY: Final = "Every day"
 MORE: Final = "More"
@@ -73,7 +75,7 @@ SECTIONS: Final = {
         "console": Subject("administration.access", "Print a sign-in link for the web console."),
     },
     "Services": {
-        **{word: _PACKAGED[word] for word in _USUAL_PACKAGES},
+        **{word: subject for word, subject in _PACKAGED.items() if word not in _RARE_PACKAGES},
         "nlb": Subject("services.nlb", "Balance the clients of one address over several nodes.", details=details.NLB),
     },
     "Maintain": {
@@ -105,7 +107,7 @@ SECTIONS: Final = {
         "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
         "type": Subject("services.types", "Show, register and test resource types."),
         "rename": Subject("nodes.cluster", "Rename the cluster."),
-        **{word: subject for word, subject in _PACKAGED.items() if word not in _USUAL_PACKAGES},
+        **{word: subject for word, subject in _PACKAGED.items() if word in _RARE_PACKAGES},
         "rebalance": Subject("services.maintenance", "Move running groups to better nodes."),
         "version": Subject("nodes.cluster", "Show the version and the functional level."),
         "validate-timing": Subject("diagnosis.insight", "Measure heartbeat delays, and recommend a timing profile."),

@@ -15,14 +15,14 @@ from typing import Final
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.plugin.commands.declaration import Command, Parameter
 from clussvc.plugin.commands.kinds import TEXT
-from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands import DATABASES, SUBJECTS
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs import aliases, vocabulary
 
 SUGGESTIONS_MAX: Final = 4
 KEYWORDS_MAX: Final = 3
 """Only so many words at the start of a line can be a subject or a verb."""
-_USUAL_SUBJECTS: Final = ("group", "resource", "node", "config", "postgresql", "mariadb")
+_USUAL_SUBJECTS: Final = ("group", "resource", "node", "config", *DATABASES)
 _REPEATED_KINDS: Final = ("group", "resource", "node", "network", "device", "object", "type", "template", "name")
 """The kinds of arguments that a suggestion repeats. Other words may be secrets."""
 

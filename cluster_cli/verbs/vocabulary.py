@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.resources.manifests import BUILT_IN
+from cluster_cli.commands import DATABASES
+
 NOUNS: Final = {
     "group": "service svc unit deployment app stack role workload",
     "resource": "pod container process program ip vip",
     "node": "member host machine server stonith",
     "deploy": "rollout release",
     "config": "configuration setting cib",
-    "postgresql": "postgres pg pgsql database db",
-    "mariadb": "mysql database db",
+    **{manifest.word: manifest.synonyms for manifest in BUILT_IN if manifest.synonyms},
     "nlb": "farm lb balancer load-balancer loadbalancer",
     "notification": "alert notify mail",
     "certificate": "cert admincert acl user",
@@ -85,8 +87,8 @@ TASKS: Final = {
     "config import-from": "import",
     "resource set RESOURCE --secret-file NAME=FILE": "secret secrets password",
     "template show farm|nlb add-host": "scale expose",
-    "postgresql client|mariadb client": "query sql connect",
-    "postgresql status|mariadb status": "dsn lag replication",
+    "|".join(f"{word} client" for word in DATABASES): "query sql connect",
+    "|".join(f"{word} status" for word in DATABASES): "dsn lag replication",
     "quorum set-witness": "witness qdevice device arbiter tiebreaker",
     "task list": "list-timers",
     "type list": "api-resources",

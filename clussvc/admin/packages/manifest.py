@@ -26,6 +26,8 @@ class Manifest(NamedTuple):
     """The jobs that change nothing; see :func:`clussvc.api.engine.jobs.only_reads`."""
     database_type: str = ""
     """The type that stands for an application's database on its server. Only a built-in package has one."""
+    synonyms: str = ""
+    """Other words that people try for ``word``, separated by spaces. Only a built-in package has them."""
 
     @property
     def is_built_in(self) -> bool:
