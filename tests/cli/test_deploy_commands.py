@@ -102,7 +102,7 @@ def test_the_history_has_the_reasons(cluster):
 
 
 def test_a_mistyped_verb_gets_a_suggestion(cluster):
-    assert "Did you mean 'history'" in cluster("deploy", "hisotry", "WEB").stderr
+    assert "'cluster deploy history WEB'" in cluster("deploy", "hisotry", "WEB").stderr
 
 
 class Killing(Releases):
