@@ -72,9 +72,19 @@ def _common_value(one: Assigned, definition: PropertyDef) -> PropertyValue:
     """Raises ValueError with a message for the user."""
     if definition.form == "profile" and units.is_duration(one.text) and parse_profile(one.text) is None:
         return f"{units.parse(one.text, 'ms')}ms"
-    if definition.form == "flag":
+    if definition.is_switch:
         one = _as_flag(one, FLAGS | DESIRED_STATES if definition.attribute == "persistent_state" else FLAGS)
-    return _value(_in_stored_unit(one, definition.quantity), definition.kind)
+    value = _value(_in_stored_unit(one, definition.quantity), definition.kind)
+    if (definition.is_switch or definition.quantity.words) and as_number(value) is None:
+        raise ValueError(f"it must be {_expected(definition.maximum, definition.quantity)}, not {quoted(one.text)}")
+    return value
+
+
+def _expected(maximum: int, quantity: units.Quantity) -> str:
+    """Describe the values of a numeric property."""
+    if quantity.words:
+        return f"one of {quantity.listed_words}"
+    return "yes (1) or no (0)" if maximum == 1 else "a number"
 
 
 def _as_flag(one: Assigned, words: Mapping[str, int]) -> Assigned:
@@ -82,10 +92,10 @@ def _as_flag(one: Assigned, words: Mapping[str, int]) -> Assigned:
 
 
 def _in_stored_unit(one: Assigned, quantity: units.Quantity) -> Assigned:
-    """Convert a duration or a size. Raises ValueError. Plain numbers and unknown words stay as they are."""
+    """Convert a duration, a size or a word. Raises ValueError. Plain numbers and unknown words stay as they are."""
     has_amount = re.match(r"\s*-?[0-9]", one.text) is not None and not isinstance(_value(one, "D"), int)
     is_unset = bool(quantity.unset) and one.text.strip().casefold() == quantity.unset
-    return replace(one, text=quantity.stored(one.text)) if has_amount or is_unset else one
+    return replace(one, text=quantity.stored(one.text)) if has_amount or is_unset or quantity.words else one
 
 
 DESIRED_STATES = {"online": 1, "started": 1, "offline": 0, "stopped": 0}
@@ -167,7 +177,8 @@ def _whole_changes(
                 reason = f"{reason}. {advice}"
             return reports.bad_property(owner, name, reason)
         if kind == "D" and not isinstance(value, int):
-            return reports.bad_property(owner, name, f"it must be a number, and {shown} is not")
+            expected = _expected(declared.maximum, info.quantity_of(declared)) if info and declared else "a number"
+            return reports.bad_property(owner, name, f"it must be {expected}, and {shown} is not")
         changes[name] = named_items.without_comments(name, value) if declared else value
     return changes
 
@@ -179,8 +190,8 @@ def _as_declared(one: Assigned, info: TypeDeclaration | None, *, of_cluster: boo
     if info is None or (declared := info.property_named(one.name)) is None:
         return one
     if declared.kind == "D" and declared.maximum == 1:
-        return _as_flag(one, FLAGS)
-    return _in_stored_unit(one, units.Quantity(info.unit_of(declared)))
+        one = _as_flag(one, FLAGS)
+    return _in_stored_unit(one, info.quantity_of(declared))
 
 
 def _in_stored_form(one: Assigned, info: TypeDeclaration | None, stored: PropertyValue | None) -> Assigned:

@@ -28,6 +28,8 @@ PACING_LEVEL: Final = 5
 """From this level on, a planned move may wait for its turn, and may be changed or cancelled meanwhile."""
 REFERENCES_LEVEL: Final = 5
 """From this level on, declarations have ``refers_to``, and all private properties with it follow a rename."""
+WORDS_LEVEL: Final = 5
+"""From this level on, declarations have ``words`` for the numbers of private properties."""
 INDIRECT_PROVIDERS_LEVEL: Final = 5
 """From this level on, an indirect provider satisfies a dependency that a type requires."""
 LOCAL_PORTS_LEVEL: Final = 5

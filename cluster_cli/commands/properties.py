@@ -62,7 +62,7 @@ def declare(subject: str, kind: str, *name_kinds: Word) -> None:
         secret: Sequence[str] = (),
         **names: str,
     ) -> Screen:
-        """Set properties. Durations and sizes take units, as in 15min or 2GiB."""
+        """Set properties. Durations and sizes take units, as in 15min or 2GiB, and switches yes or no."""
         return Properties(session, kind, *names.values(), private=private).set(settings, secret_files, secret)
 
     @change(f"{subject} unset")

@@ -124,7 +124,7 @@ def _parameters_of(info: TypeDeclaration) -> Plain:
 def _common(definition: PropertyDef) -> Plain:
     quantity = definition.quantity
     value: Plain
-    if definition.form == "flag":
+    if definition.is_switch:
         value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))
     elif definition.form == "auto-flag":
         value = _flag(*definition.choices)
@@ -140,7 +140,7 @@ def _common(definition: PropertyDef) -> Plain:
 
 
 def _private(info: TypeDeclaration, known: PropertyInfo) -> Plain:
-    quantity = units.Quantity(info.unit_of(known))
+    quantity = info.quantity_of(known)
     source = _mapping({"source": _TEXT})
     value: Plain = {"anyOf": [_LIST, source]} if known.secret else _LIST
     if known.name.casefold() in (*VARIABLE_LISTS, "checkheaders"):
@@ -151,7 +151,7 @@ def _private(info: TypeDeclaration, known: PropertyInfo) -> Plain:
         listed = {"type": "array", "items": {"anyOf": [_TEXT, _mapping({"path": _TEXT, **keys})]}}
         value = {"anyOf": [listed, _mapping({}, others={"anyOf": [_TEXT, _mapping(keys)]})]}
     if known.kind == "D":
-        value = _flag() if known.maximum == 1 else _number(quantity)
+        value = _flag(*dict(known.words)) if known.maximum == 1 else _number(quantity)
     return value | _annotations(known.doc, known.default, quantity)
 
 
@@ -160,7 +160,9 @@ def _flag(*words: str) -> Plain:
 
 
 def _number(quantity: units.Quantity) -> Plain:
-    forms = filter(None, (_NUMBER, quantity.unset, quantity.unit and units.pattern(quantity.unit)))
+    forms = filter(
+        None, (_NUMBER, quantity.unset, *dict(quantity.words), quantity.unit and units.pattern(quantity.unit))
+    )
     return {"type": ["integer", "string", "null"], "pattern": f"^({'|'.join(forms)})$"}
 
 

@@ -342,6 +342,7 @@ def private_info_of(info: TypeDeclaration, known: PropertyInfo) -> DeclaredPrope
         "maximum": known.maximum,
         "doc": known.doc,
         "unit": info.unit_of(known),
+        "words": dict(known.words),
         "label": known.label,
         "state": info.state_of(known.name),
     }

@@ -184,6 +184,8 @@ class DeclaredProperty(TypedDict):
     maximum: int
     doc: str
     unit: str
+    words: NotRequired[dict[str, int]]
+    """The words that stand for numbers. A node of the previous release sends none."""
     label: str
     state: str
 

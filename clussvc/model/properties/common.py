@@ -61,7 +61,7 @@ class PropertyDef(NamedTuple):
     inherited: bool = True
     """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
     quantity: Quantity = PLAIN
-    """The unit of a duration, and the word for -1. Properties of the same name have the same quantity."""
+    """The unit of a duration, and the words for numbers. Properties of the same name have the same quantity."""
     plausible_min: int = 0
     """For milliseconds of a resource: a smaller value causes a warning that seconds were probably meant."""
     in_forms: bool = True
@@ -72,6 +72,17 @@ class PropertyDef(NamedTuple):
     """The readable name that the console shows beside the real one. A name of one word needs none."""
     doc: str = ""
     """The description in the console, the reference and the schema of configuration files."""
+
+    @property
+    def is_switch(self) -> bool:
+        """Whether it is a number that is 0 or 1, which also takes ``no`` and ``yes``."""
+        return self.kind == "D" and self.maximum == 1
+
+    @property
+    def choice_words(self) -> dict[str, str]:
+        """The word that users see for each of the ``choices``."""
+        words = {"0": "no", "1": "yes"} if self.form == "auto-flag" else {}
+        return {choice: words.get(choice, choice) for choice in self.choices}
 
 
 def _flag(
@@ -211,8 +222,9 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         default=0,
         maximum=600,
         quantity=Quantity("s"),
-        label="Head start of the preferred node",
-        doc="Seconds by which the preferred node in a tie fences before the other one; 0: its own device's Timeout.",
+        label="Wait before fencing in a tie",
+        doc="Seconds that the preferred node waits in a tie before it fences. The other node waits twice as long."
+        " 0: the preferred node waits a quarter of its fence device's Timeout, and the other a whole Timeout longer.",
     ),
     PropertyDef(
         name="QuarantineThreshold",
@@ -372,8 +384,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         form="auto-flag",
         inherited=False,
         label="Quorum required",
-        doc="0: the instances of this parallel group share nothing, and run without quorum. auto: 0 for a load-balanced"
-        " farm without a disk, floating address or replica, otherwise 1.",
+        doc="no: the instances of this parallel group share nothing, and run without quorum. auto: no for a"
+        " load-balanced farm without a disk, floating address or replica, otherwise yes.",
     ),
     PropertyDef(
         name="FailbackDelay",
@@ -394,8 +406,9 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         form="delay",
         quantity=Quantity("s", has_keywords=True),
         label="Wait before failover",
-        doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 8.5 s. auto:"
-        " as long as the last start took, up to 120 s.",
+        doc="Seconds to wait for an unreachable owner to return, or a word that derives the wait from the group's start"
+        " time. measured: a short wait of about what a failover would cost, at most 8.5 s. auto: a long wait for a"
+        " service that starts slowly, as long as its last start took, at most 120 s.",
     ),
     PropertyDef(
         name="SuspendTimeout",
@@ -561,8 +574,10 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="restart_action",
         default=2,
         maximum=2,
+        quantity=Quantity(words=(("never", 0), ("restart", 1), ("failover", 2))),
         label="After a failure",
-        doc="0: never restart. 1: restart, but never fail the group over. 2: restart, then fail the group over.",
+        doc="never (0): do not restart. restart (1): restart, but never fail the group over. failover (2): restart,"
+        " then fail the group over.",
     ),
     PropertyDef(
         name="RestartThreshold",
@@ -634,8 +649,8 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         form="auto-flag",
         level=FENCE_WAIT_LEVEL,
         label="Wait for fencing",
-        doc="1: its group fails over only after a silent owner was fenced. 0: accept that a resumed machine damages its"
-        " data. auto: 1 for a shared disk that no reservation or lock protects.",
+        doc="yes: its group fails over only after an unreachable owner was fenced. no: accept that a resumed machine"
+        " damages its data. auto: yes for a shared disk that no reservation or lock protects.",
     ),
     PropertyDef(
         name="LocalDirectories",
@@ -703,7 +718,9 @@ NETWORK_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="role",
         default=3,
         maximum=3,
-        doc="0: not used. 1: internal, for heartbeats and the replicated log. 2: for clients. 3: both.",
+        quantity=Quantity(words=(("none", 0), ("internal", 1), ("client", 2), ("both", 3))),
+        doc="none (0): not used. internal (1): for heartbeats and the replicated log. client (2): for clients. both"
+        " (3): for all of these.",
     ),
     PropertyDef(
         name="Priority",

@@ -16,13 +16,13 @@ from clussvc.model.objects.groups import AUTOMATIC_DELAY
 from clussvc.model.properties.common import PropertyDef
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import PROFILE_CHOICES, PROPERTY_BYTES_MAX, Timing, parse_profile
-from clussvc.model.user_input.units import DWORD_MAX
+from clussvc.model.user_input.units import DWORD_MAX, FLAGS
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
 """The value of a common property as the configuration stores it."""
 
 _UNIT_NAMES = {"ms": " milliseconds", "s": " seconds", "min": " minutes", "h": " hours"}
-_FLAG_WORDS = dict.fromkeys(("0", "no", "false", "off"), "0") | dict.fromkeys(("1", "yes", "true", "on"), "1")
+_FLAG_WORDS = {word: str(number) for word, number in (FLAGS | {"0": 0, "1": 1}).items()}
 _NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
 
 
@@ -62,13 +62,10 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         return convert_profile(value)
     if definition.choices:
         chosen = value.strip().lower()
-        return (
-            chosen
-            if chosen in definition.choices
-            else BadValue(
-                reason=Message("{value!r} is not one of {choices}", value=value, choices=Listed(definition.choices))
-            )
-        )
+        if chosen in definition.choices:
+            return chosen
+        words = Listed(definition.choice_words.values())
+        return BadValue(reason=Message("{value!r} is not one of {choices}", value=value, choices=words))
     return value
 
 
@@ -129,6 +126,8 @@ def as_number(value: PropertyValue) -> int | None:
 
 
 def _range_of(definition: PropertyDef) -> str:
+    if definition.quantity.words:
+        return f"{definition.minimum}..{definition.maximum}: {definition.quantity.listed_words}"
     unset = ", or -1" if definition.form == "optional" else ""
     also = "".join(f", or {number}" for number in definition.also)
     return f"{definition.minimum}..{definition.maximum}{also}{unset}"

@@ -207,7 +207,8 @@ SECTIONS: Final[Mapping[str, tuple[Setting, ...]]] = {
             syntax="choice",
             choices=tuple(_LOG_LEVELS.items()),
             default=3,
-            doc="The level of the service log: errors (1), warnings (2), normal (3) or everything (4, 5).",
+            quantity=Quantity(words=tuple((name, number) for number, name in _LOG_LEVELS.items() if number < 5)),
+            doc="The level of the service log: critical (0), error (1), warning (2), info (3) or debug (4, 5).",
             form_help="The lowest level that the service log records.",
         ),
         Setting(

@@ -18,7 +18,7 @@ from typing import Any, Final, Literal, get_args
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
-from clussvc.model.levels import LEVEL_MAX, REFERENCES_LEVEL
+from clussvc.model.levels import LEVEL_MAX, REFERENCES_LEVEL, WORDS_LEVEL
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability, ObjectKind, State, Syntax, Unit
@@ -89,6 +89,10 @@ class PropertyInfo:
     """The value names such objects, and follows their renames; see ``ObjectKind``. It needs ``api_version=3``."""
     name_key: str = ""
     """With ``refers_to``: each item has words, quoted as in a shell, and the name is in ``KEY=NAME``."""
+    words: units.Words = ()
+    """For an enumerated number, the words that users may give, such as ``(("never", 0), ("always", 1))``. The type
+    gets the number.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -169,6 +173,10 @@ class TypeDeclaration:
             return known.unit or units.guessed(known.name, known.kind, known.doc)
         return known.unit
 
+    def quantity_of(self, known: PropertyInfo) -> units.Quantity:
+        """Return how a numeric property is typed and shown."""
+        return units.Quantity(self.unit_of(known), words=known.words)
+
     @property
     def provider_kind(self) -> str:
         """The other type whose requests this one satisfies, or "". An address that one node has at a time is one."""
@@ -233,6 +241,8 @@ def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
     private = tuple(replace(known, default=None) if known.level >= first else known for known in info.private)
     if level < REFERENCES_LEVEL:
         private = tuple(replace(known, refers_to="", name_key="") if known.refers_to else known for known in private)
+    if level < WORDS_LEVEL:
+        private = tuple(replace(known, words=()) for known in private)
     return replace(info, private=private)
 
 
@@ -446,6 +456,11 @@ def _trait_problem(known: PropertyInfo) -> str:
             return f"has the {trait} {value!r}; use one of: {', '.join(filter(None, allowed))}"
     if known.unit and known.kind != "D":
         return "has a unit, so it must be of kind D"
+    if known.words and (known.kind != "D" or known.unit):
+        return "has words, so it must be of kind D, without a unit"
+    for word, number in known.words:
+        if not re.fullmatch("[a-z][a-z0-9-]*", word) or not known.minimum <= number <= known.maximum:
+            return f"has the word {word!r}; a word is in lower case, and its number is in the property's range"
     if (known.item_start or known.syntax in ("settings", "text")) and known.kind != "M":
         return "has the syntax of a list, so it must be of kind M"
     if known.refers_to and (known.kind == "D" or known.secret):

@@ -12,6 +12,8 @@ from typing import Any, Final, NamedTuple
 DWORD_MAX: Final = 2**32 - 1
 FLAGS: Final = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
 """Accepted spellings of boolean values."""
+Words = tuple[tuple[str, int], ...]
+"""The words of an enumerated property, in lower case, each with the number that is stored for it."""
 
 _TIME: Final = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1_000, "ms": 1}
 _SIZE: Final = {"TiB": 2**40, "GiB": 2**30, "MiB": 2**20, "KiB": 2**10, "B": 1}
@@ -100,12 +102,20 @@ class Quantity(NamedTuple):
     usually_seconds: bool = False
     """It is stored in milliseconds, but a small number without a unit almost always means seconds."""
     has_keywords: bool = False
+    words: Words = ()
+
+    @property
+    def listed_words(self) -> str:
+        """The words with their numbers, as in ``never (0), restart (1)``."""
+        return ", ".join(f"{word} ({number})" for word, number in self.words)
 
     def shown(self, value: object) -> str:
         """Format a stored value."""
         if not str(value).isdecimal():
             return str(value)
         number = int(str(value))
+        if self.words:
+            return next((word for word, meaning in self.words if meaning == number), str(number))
         if self.signed and number >= 2**31:
             return exact(number - 2**32, self.unit)
         if number == DWORD_MAX:
@@ -120,6 +130,8 @@ class Quantity(NamedTuple):
 
     def stored(self, text: str) -> str:
         """Convert a typed value. Raises ValueError. Hexadecimal numbers and keywords are left to the service."""
+        if self.words:
+            return str(dict(self.words).get(text.strip().casefold(), text))
         if self.unset and text.strip().casefold() == self.unset:
             return "-1"
         is_keyword = self.has_keywords and text.strip().isalpha()
@@ -142,7 +154,7 @@ _UNIT_WORDS: Final = {
 
 def declared(known: Mapping[str, Any]) -> Quantity:
     """Return the quantity of a private property in ``ResourceType.types``."""
-    return Quantity(known["unit"])
+    return Quantity(known["unit"], words=tuple(known.get("words", {}).items()))
 
 
 def guessed(name: str, kind: str, doc: str) -> str:

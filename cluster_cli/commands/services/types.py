@@ -57,7 +57,7 @@ def show(session: Session, type: str) -> Screen:
         ("Package", info.get("package") and f"{info['package']}, version {info['version']} of the type"),
         ("Needs", info["required_dependencies"]),
     ]
-    rows = [(declared["name"], _default(declared), declared["doc"]) for declared in info["private"]]
+    rows = [(declared["name"], _default(declared), _description(declared)) for declared in info["private"]]
     table = ["", *layout.table(("PROPERTY", "DEFAULT", "DESCRIPTION"), rows, session.paint)] if rows else []
     return Screen(text="\n".join([*layout.facts(facts, session.paint), *table]), data=info)
 
@@ -67,6 +67,14 @@ def _default(declared: Mapping[str, Any]) -> str:
         return "(required)"
     quantity = units.declared(declared)
     return quantity.shown(layout.text(declared["default"]))
+
+
+def _description(declared: Mapping[str, Any]) -> str:
+    words = units.declared(declared).words
+    is_switch = declared["kind"] == "D" and declared["maximum"] == 1
+    if any(word not in declared["doc"] for word, _ in words):
+        return f"{declared['doc']} It takes {', '.join(dict(words))}."
+    return f"{declared['doc']} It takes yes or no." if is_switch else declared["doc"]
 
 
 @query("type nodes")

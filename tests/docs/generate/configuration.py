@@ -40,7 +40,9 @@ def _values(known: PropertyDef) -> str:
     if known.read_only:
         return "read-only"
     if known.choices:
-        return code(*known.choices)
+        return code(*known.choice_words.values())
+    if known.is_switch or known.quantity.words:
+        return code(*dict(known.quantity.words) or ("yes", "no"))
     if known.kind != "D" or known.maximum == DWORD_MAX:
         return _KINDS[known.kind]
     return ", ".join([f"{known.minimum} to {known.maximum}", *map(str, known.also)])

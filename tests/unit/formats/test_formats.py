@@ -36,8 +36,8 @@ PLACES = {
 
 
 def _later_trait(path):
-    """The new field of a property's declaration that the path ends in. test_traits.py checks that none is written."""
-    return next((name for name in format_versions.NEW_TRAITS if path.endswith(f".private.<item>.{name}")), None)
+    """The new field of a property's declaration that the path leads to. test_traits.py checks that none is written."""
+    return next((name for name in format_versions.NEW_TRAITS if f".private.<item>.{name}." in f"{path}."), None)
 
 
 def is_declared_newer(line, level):

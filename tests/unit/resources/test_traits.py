@@ -78,11 +78,11 @@ def test_the_default_of_a_new_property_is_registered_with_its_level():
 
 @pytest.mark.parametrize("trait", NEW_TRAITS)
 def test_a_later_trait_is_neither_stored_nor_proposed_at_the_previous_level(trait):
-    farm, world = BUILT_IN["Network Load Balancing"], cluster_at(4)
+    farm, world = BUILT_IN["File Share" if trait == "words" else "Network Load Balancing"], cluster_at(4)
     assert any(getattr(known, trait) for known in farm.private)
 
     assert not any(getattr(known, trait) for known in find_type(world.config, farm.name).private)
     assert not allowed_at_level(world.config, RegisterType(declaration=farm))
     assert allowed_at_level(world.config, RegisterType(declaration=for_level(farm, 4)))
-    assert trait not in str(codec.without_unused_traits(for_level(farm, 4)))
+    assert repr(trait) not in str(codec.without_unused_traits(for_level(farm, 4)))
     assert farm == find_type(world.do(SetLevel(level=5, types=(farm,))).config, farm.name)

@@ -98,8 +98,10 @@ class PhysicalDisk(ResourceType):
                 kind="D",
                 default=0,
                 maximum=5,
-                doc="0: the usual check before a mount. 1, 2: a full check, which repairs ext2, ext3 and ext4 "
-                "and only reports damage of XFS and btrfs. 4: none. 5: a full check without repairs.",
+                doc="quick (0): the usual check before a mount. full (1, 2): a full check, which repairs ext2, ext3 "
+                "and ext4 and only reports damage of XFS and btrfs. none (4): no check. read-only (5): a full check "
+                "without repairs.",
+                words=(("quick", 0), ("full", 1), ("none", 4), ("read-only", 5)),
             ),
             PropertyInfo(
                 name="Signature",
@@ -119,7 +121,7 @@ class PhysicalDisk(ResourceType):
         ),
         resource_class="Storage",
         claims=(ExclusiveClaim(kind="disk", properties=("Disk", "Signature")),),
-        version=2,
+        version=3,
         capabilities=(Capability.INFRASTRUCTURE, Capability.RESERVES_DISK),
     )
     suspension_limits: ClassVar[str] = (

@@ -205,7 +205,7 @@ def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
     if not str(values.get("Remark") or "").isprintable():
         yield "Remark has a line break or other unprintable characters; give one line"
     if values.get("CSCCache") not in CACHING:
-        yield "CSCCache must be 0 (manual), 16 (documents), 32 (programs) or 48 (no caching)"
+        yield "CSCCache must be manual (0), documents (16), programs (32) or none (48)"
     if values.get("ShareSubDirs") and values.get("IsDfsRoot"):
         yield "ShareSubDirs and IsDfsRoot exclude each other: a DFS root holds links, not shared directories"
     try:
