@@ -141,10 +141,12 @@ def drained(
 ) -> list[dict[str, Any]]:
     """Wait for a drainstop, and return the final result for each host. A host that was stopped is a success."""
     nodes = [one["node"] for one in answers if one["status"] in (OK, ALREADY, STOPPED)]
-    busy = {one["node"]: one["connections"] for one in waiting.await_drained(session, name, nodes, deadline_s)}
+    busy = waiting.await_drained(session, name, nodes, deadline_s)
     results = {node: {"status": ALREADY, "stopped": True} for node in nodes}
     results |= {one["node"]: {"status": OK, "stopped": True} for one in answers if one["status"] == OK}
-    results |= {node: {"status": STATUS_PENDING, "stopped": False, "connections": left} for node, left in busy.items()}
+    for host in busy:
+        left = {"connections": host["connections"], "closing": host.get("closing", 0)}
+        results[host["node"]] = {"status": STATUS_PENDING, "stopped": False, **left}
     return [one | results.get(one["node"], {}) for one in answers]
 
 
@@ -179,6 +181,7 @@ def _done_line(command: str, answer: Mapping[str, Any], program: str) -> str:
     status = answer["status"]
     if status == STATUS_PENDING:
         left = "" if answer["connections"] is None else f", with {answer['connections']} open connection(s)"
+        left += f" and {answer['closing']} closing" if answer.get("closing") else ""
         parts = f"is still draining{left}; '{program} stop' ends that at once"
     elif answer.get("stopped"):
         parts = "has no open connections and is stopped"

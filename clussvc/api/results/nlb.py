@@ -165,6 +165,8 @@ class FarmHostRow(_HostState):
     desired: str
     serving: bool
     connections: int | None
+    closing: NotRequired[int]
+    """The connections that a client has closed, but whose last packets the host still accepts."""
     rules: list[FarmHostRule]
 
 

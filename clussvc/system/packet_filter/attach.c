@@ -619,13 +619,14 @@ program_count(PyObject *object, PyObject *args)
     if (counts == NULL)
         return PyErr_NoMemory();
     struct nlb_entry entry;
+    unsigned closing = 0;
     for (uint32_t which = NLB_FLOWS_OPENING; which <= NLB_FLOWS_OPEN; which++)
         for (uint32_t place = 0; place < places(self, which); place++)
             if (read_place(self, loaded, which, place, now_ticks, &entry))
-                nlb_count_flow(table, which, &entry.key, &entry.flow, now_ticks, counts);
-    PyObject *result = nlb_counts_as_dict(counts);
+                closing += nlb_count_flow(table, which, &entry.key, &entry.flow, now_ticks, counts) == NLB_CLOSING;
+    PyObject *by_bucket = nlb_counts_as_dict(counts);
     free(counts);
-    return result;
+    return by_bucket == NULL ? NULL : Py_BuildValue("NI", by_bucket, closing);
 }
 
 /* Parse a flow key from the arguments, and return the table that hashes it, or NULL with an exception set. */
@@ -807,7 +808,7 @@ static PyMethodDef program_methods[] = {
     {"flows", program_flows, METH_VARARGS, "flows(limit, seen_before=2**64-1) -> list of flows, of those noted before that tick."},
     {"forget", program_forget, METH_VARARGS,
      "forget(table, client, port, server, port, protocol) -> whether an open flow was there."},
-    {"count", program_count, METH_VARARGS, "count(table, now_ticks) -> {(slot, bucket): flows}"},
+    {"count", program_count, METH_VARARGS, "count(table, now_ticks) -> ({(slot, bucket): flows}, closing flows)"},
     {"flow", program_flow, METH_VARARGS,
      "flow(table, client, port, server, port, protocol) -> (which, state, seen_ticks) or None"},
     {"forget_flows", program_forget_flows, METH_NOARGS, "forget_flows()"},

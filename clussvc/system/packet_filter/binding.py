@@ -242,7 +242,9 @@ class XdpFilter:
         self._next_cleanup_s = 0.0
         self._local_servers: set[tuple[bytes, int]] = set()
         """The addresses and ports whose connections are known to end on this machine."""
-        self.counted_connections = 0
+        self.open_connections = 0
+        self.closing_connections = 0
+        """The connections that :meth:`occupied` last counted, before and after the client's FIN."""
         """The number of connections that :meth:`occupied` found last."""
         # The resolution of the coarse clock is the length of a kernel tick.
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
@@ -378,8 +380,8 @@ class XdpFilter:
         if time.monotonic() >= self._next_cleanup_s:
             self.forget_stale_flows()
         with _kernel_errors("read the packet filter's flows"):
-            counts = self._program.count(self._built, NlbProgram.ticks())
-        self.counted_connections = sum(counts.values())
+            counts, self.closing_connections = self._program.count(self._built, NlbProgram.ticks())
+        self.open_connections = sum(counts.values()) - self.closing_connections
         return _occupied(counts)
 
     def forget_stale_flows(self, *, eagerly: bool = False) -> int:

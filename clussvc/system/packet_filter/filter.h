@@ -20,9 +20,9 @@ const struct nlb_table *nlb_table_of(PyObject *object);
 /* Return a flow as (which, addresses and ports, protocol, state, seen_ticks), or NULL with an exception set. */
 PyObject *nlb_flow_as_tuple(uint32_t which, const struct nlb_key *key, const struct nlb_flow *flow);
 
-/* Count a flow under its rule and bucket, in an array of NLB_SLOTS x NLB_BUCKETS_MAX counters. */
-void nlb_count_flow(const struct nlb_table *table, uint32_t which, const struct nlb_key *key,
-                    const struct nlb_flow *flow, uint64_t now_ticks, uint32_t *counts);
+/* Count a flow under its rule and bucket, in an array of NLB_SLOTS x NLB_BUCKETS_MAX counters. Return its state. */
+uint8_t nlb_count_flow(const struct nlb_table *table, uint32_t which, const struct nlb_key *key,
+                       const struct nlb_flow *flow, uint64_t now_ticks, uint32_t *counts);
 
 /* Build a flow key from Python values. Return false with an exception set on error. */
 bool nlb_read_key(PyObject *client, unsigned client_port, PyObject *server, unsigned server_port, unsigned protocol,

@@ -229,12 +229,13 @@ nlb_flow_as_tuple(uint32_t which, const struct nlb_key *key, const struct nlb_fl
                          (unsigned long long)flow->state, (unsigned long long)flow->seen_ticks);
 }
 
-void
+uint8_t
 nlb_count_flow(const struct nlb_table *table, uint32_t which, const struct nlb_key *key, const struct nlb_flow *flow,
                uint64_t now_ticks, uint32_t *counts)
 {
-    if (which == NLB_FLOWS_FRAGMENTS || nlb_flow_state(table, key, flow, now_ticks) == NLB_UNKNOWN)
-        return;
+    uint8_t state = which == NLB_FLOWS_FRAGMENTS ? NLB_UNKNOWN : nlb_flow_state(table, key, flow, now_ticks);
+    if (state == NLB_UNKNOWN)
+        return state;
     struct nlb_work work = {.packet = {.key = *key}};
     if (!nlb_is_ipv4(key->client) || !nlb_is_ipv4(key->server))
         work.packet.flags = NLB_PACKET_IPV6;
@@ -250,6 +251,7 @@ nlb_count_flow(const struct nlb_table *table, uint32_t which, const struct nlb_k
         work.packet.list = table->targets[number].list;
     nlb_place(table, &work);
     counts[work.decision.slot * NLB_BUCKETS_MAX + work.decision.bucket]++;
+    return state;
 }
 
 PyObject *

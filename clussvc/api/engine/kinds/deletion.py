@@ -62,7 +62,8 @@ def _interruptions(cluster: Planner, doomed: Mapping[str, Any]) -> list[str]:
         drain = shlex.join(["nlb", "drainstop", name, "/wait"])
         texts.append(f"{name} is serving clients on {', '.join(doomed['serving'])}; '{drain}' lets them finish first.")
     texts += [f"These resources are running: {', '.join(running)}."] if running else []
-    if not texts and any(host["connections"] for host in cluster.call(api.nlb.health(name))[0]["hosts"]):
+    hosts = [] if texts else cluster.call(api.nlb.health(name))[0]["hosts"]
+    if any(host["connections"] or host.get("closing") for host in hosts):
         return [f"{name} still has open connections."]
     return texts
 

@@ -335,6 +335,7 @@ class NlbHost:
             "draining": self._own_state is HostAdminState.DRAINING,
             "drain_s": self._config.drain_s,
             "connections": self._filter.open_connections,
+            "closing": self._filter.closing_connections,
             "rules": {rule.title: state.value for rule, state in zip(view.rules, view.passing, strict=True)},
             "table": write_table(self._machine.table) if team is not None and team.master else None,
         }
@@ -445,11 +446,12 @@ class NlbHost:
     def _count_connections(self, now: int) -> NlbEvent | None:
         started_ms, table, report = boottime_ms(), self._machine.table, None
         if table is None or not table.active:
-            self._filter.open_connections = 0
+            self._filter.open_connections = self._filter.closing_connections = 0
         elif self._config.follows_master:
             # This member's own buckets are unused. It has drained when the master has.
             master = self._team.master_reply(now)
             self._filter.open_connections = master.get("connections", 0)
+            self._filter.closing_connections = master.get("closing", 0)
             idle, packets = (0,) * len(table.slots), self._filter.totals()[0]
             report = ConnectionsReported(number=table.number, total=int(bool(master)), buckets=idle, packets=packets)
         else:

@@ -56,7 +56,9 @@ class HostFilter:
         """The number of frames for the virtual addresses at the last poll, or None while not polling."""
         self._other_frames = 0
         self.open_connections = 0
-        """The number of connections at the last count."""
+        """The number of connections at the last count that the client had not closed."""
+        self.closing_connections = 0
+        """The number of the others. They too keep a host draining, because a server may still be sending."""
         self.xdp = XdpFilter(_CHOSEN_HOOKS.get(mode) or hook_for(link.index))
 
     def attach(self) -> None:
@@ -121,7 +123,8 @@ class HostFilter:
     def count_connections(self, table: OwnershipTable) -> ConnectionsReported:
         """Return the buckets of the table in which this host has connections."""
         occupied = self.xdp.occupied()
-        self.open_connections = self.xdp.counted_connections
+        self.open_connections = self.xdp.open_connections
+        self.closing_connections = self.xdp.closing_connections
         rules = (*range(len(table.rules)), DEFAULT_RULE)
         buckets = tuple(sum(1 << bucket for bucket in occupied.get(rule, ())) for rule in rules)
         return ConnectionsReported(

@@ -59,8 +59,9 @@ def status(
         },
         "refused_frames": dict(view.counters),
         "statistics": {
-            "connections": len(xdp.flows(FLOWS_SHOWN_MAX)),
+            "connections": host_filter.open_connections,
             "open_connections": host_filter.open_connections,
+            "closing_connections": host_filter.closing_connections,
             "descriptors": FLOWS_DEFAULT,
         },
         "history": [

@@ -213,3 +213,15 @@ def test_rule_counts_survive_table_changes(subject: Subject) -> None:
     }
     subject_filter.load(table("All 443-444 TCP Multiple Single", hosts=1))
     assert subject_filter.packets() == {"All 443-444 TCP": Packets(), "Default": Packets()}
+
+
+def test_a_connection_that_its_client_has_closed_is_not_open() -> None:
+    with loaded_filter(Hook.TC) as real:
+        real.load(table("All 80 TCP Multiple None", hosts=1))
+        for port in (1000, 2000, 3000):
+            real.test_run(Packet(source_port=port).frame())
+            real.test_run(Packet(source_port=port, flags=ACK).frame())
+        real.test_run(Packet(source_port=1000, flags=FIN | ACK).frame())
+        real.occupied()
+
+        assert (2, 1) == (real.open_connections, real.closing_connections)
