@@ -42,6 +42,7 @@ from clussvc.quorum.membership.links.description import find_cuts
 from clussvc.state.hooks.views import ClusterView, ResourceView
 from clussvc.state.resources.addresses import foreign_address_warning
 from clussvc.state.resources.known_types import has_capability
+from clussvc.state.result import declared_name
 from clussvc.state.updates import StopNode, Update
 from clussvc.system.syscalls import wall_ms
 
@@ -206,5 +207,5 @@ def _staying(checks: TargetChecks, config: Config, node: Node) -> Iterator[Cauti
     config = checks.of_others(config, node).config
     for group, because in drain(config, node, nodes_to_avoid(config, config.groups_owned_by(node.id))).stay:
         if not is_unused_default_group(config, group):
-            text = f"Group {config.groups[group].name} would stay on {node.name}: {because}."
+            text = f"Group {declared_name(config, config.groups[group])} would stay on {node.name}: {because}."
             yield Caution(code="cannot-move", text=text)

@@ -25,7 +25,7 @@ from clussvc.state.constraints.dependencies import all_firm_providers, firm_prov
 from clussvc.state.nodes.fence_levels import fence_levels
 from clussvc.state.replication.exclusions import has_modes
 from clussvc.state.resources.unprotected_disks import describe_risk, exposed_resources
-from clussvc.state.result import with_node
+from clussvc.state.result import instance_label, with_node
 
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {
@@ -94,7 +94,7 @@ class Loss:
             is_late = outage.total_ms is None or outage.total_ms > group.recovery_time_ms
             misses = bool(group.recovery_time_ms) and is_late
             outage = replace(outage, recovery_time_ms=group.recovery_time_ms, misses_recovery_time=misses)
-            self._outages[group.id] = replace(outage, text=_describe(outage))
+            self._outages[group.id] = replace(outage, text=_describe(outage, instance_label(self._config, group)))
         return self._outages[group.id]
 
     def _restart(self, group: Group, providers: list[ExpectedOutage]) -> ExpectedOutage:
@@ -254,8 +254,8 @@ def describe_duration(outage: ExpectedOutage) -> str:
     return f"would be down for {'at least' if outage.unknowns else 'about'} {seconds(outage.total_ms)} ({parts})"
 
 
-def _describe(outage: ExpectedOutage) -> str:
-    text = f"Without {outage.node}, {outage.group} {describe_duration(outage)}."
+def _describe(outage: ExpectedOutage, subject: str) -> str:
+    text = f"Without {outage.node}, {subject} {describe_duration(outage)}."
     if outage.unknowns and not outage.obstacle:
         text += f" It may take longer: {'; '.join(outage.unknowns)}."
     if outage.recovery_time_ms:

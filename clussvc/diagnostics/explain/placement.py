@@ -384,7 +384,7 @@ def _policies_of_instances(config: Config, group: Group, now_ms: int, uptimes: U
     hosting = Hosting.of(config)
     yield from describe_constraints(hosting.outlook, group, now_ms)
     for each in config.instances_of(group.id):
-        label = f"On {config.node_name(each.owned)}" if each.owned is not None else each.name
+        label = f"On {config.node_name(each.owned)}" if each.owned is not None else "An instance without a node"
         if each.owned is not None and waits_in(config).of(each).duration_ms:
             yield describe_own_wait(config, each, f" on {config.node_name(each.owned)}")
         if (wait := wait_of(config, each, now_ms)) is not None:

@@ -297,7 +297,8 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down
     cause = ", ".join(
-        f"{each.name} {f'is {each.detail}' if _is_waiting(each) else each.state.phrase}" for each in busy[:3]
+        f"{declared_name(config, each)} {f'is {each.detail}' if _is_waiting(each) else each.state.phrase}"
+        for each in busy[:3]
     )
     summary = f"{declared_name(config, group)} is starting on {owner}"
     return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)

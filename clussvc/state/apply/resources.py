@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
@@ -68,10 +69,12 @@ from clussvc.state.result import (
     BY_ADMINISTRATOR,
     Accepted,
     Result,
+    declared_name,
     event_records,
     find_group,
     find_resource,
     instance_node,
+    parent_name,
     with_groups,
     with_resources,
 )
@@ -294,7 +297,7 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
         [replace(each, persistent_state=True, online_ticket=each.online_ticket + 1, failures=()) for each in wanted],
     )
     live = replace(group, persistent_state=True, halted=False, failover=None if answered else group.failover)
-    message = ResourceWantedOnline(resource=resource.name, dependencies=_names(wanted[1:]))
+    message = ResourceWantedOnline(**_subject(config, resource), dependencies=_names(config, wanted[1:]))
     because = HaltedGroupRetried(group=group.name) if group.halted else BY_ADMINISTRATOR
     return Accepted(
         config=with_groups(changed, [live]),
@@ -326,7 +329,7 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
     refused = (instance for instance in instances if instance.name in refusals)
     message = ResourceWantedOnline(
         resource=resource.name,
-        dependencies=_names(wanted[1:]),
+        dependencies=_names(config, wanted[1:]),
         instances=len(instances),
         excepted=tuple(refusals),
         excepted_nodes=tuple(
@@ -361,15 +364,21 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     own = [config.resources[each] for each in dependents_closure(graph_of(all_), (resource.id,)) if each in lost]
     unwanted = [*own, *(instance for each in own for instance in resource_instances(config, each))]
     changed = [replace(each, persistent_state=False) for each in unwanted if each.persistent_state]
-    message = ResourceWantedOffline(resource=resource.name, dependents=_names(own[1:]))
+    message = ResourceWantedOffline(**_subject(config, resource), dependents=_names(config, own[1:]))
     return Accepted(
         config=with_resources(config, changed),
         records=event_records("resource.wanted_offline", message, kind="resource", subject=resource.name),
     )
 
 
-def _names(resources: list[Resource]) -> tuple[str, ...]:
-    return tuple(resource.name for resource in resources)
+def _names(config: Config, resources: list[Resource]) -> tuple[str, ...]:
+    return tuple(declared_name(config, resource) for resource in resources)
+
+
+def _subject(config: Config, resource: Resource) -> dict[str, Any]:
+    """Return the fields of a ``ResourceRequest``."""
+    node = instance_node(config, config.groups[resource.group])
+    return {"resource": resource.name, "instance_of": parent_name(config, resource), "node": node}
 
 
 def fail_resource(config: Config, update: FailResource) -> Result:
@@ -383,7 +392,7 @@ def fail_resource(config: Config, update: FailResource) -> Result:
         )
     if resource.state is not ResourceState.ONLINE:
         return not_online(resource.name, resource.state.value)
-    message = FailureRequested(resource=resource.name)
+    message = FailureRequested(**_subject(config, resource))
     return Accepted(
         config=with_resources(config, [replace(resource, fail_ticket=resource.fail_ticket + 1)]),
         records=event_records("resource.fail_asked", message, kind="resource", subject=resource.name),

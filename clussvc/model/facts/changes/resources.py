@@ -45,10 +45,22 @@ class ResourcesMoved(Fact, code="resource.moved"):
         return f"{subject} moved from group {self.source} to group {self.target}."
 
 
-class ResourceWantedOnline(Fact, code="resource.wanted_online"):
-    """A resource was requested to come online."""
+class ResourceRequest(Fact):
+    """A request for a resource, or for its instance on one node."""
 
     resource: str
+    instance_of: str = ""
+    node: str = ""
+    """The owner of an instance."""
+
+    def subject(self) -> str:
+        """Return the name of the resource. An instance is named by its node."""
+        return f"{self.instance_of} on {self.node}" if self.node else self.resource
+
+
+class ResourceWantedOnline(ResourceRequest, code="resource.wanted_online"):
+    """A resource was requested to come online."""
+
     dependencies: tuple[str, ...] = ()
     instances: int = 0
     """The number of instances of a parallel group."""
@@ -59,27 +71,24 @@ class ResourceWantedOnline(Fact, code="resource.wanted_online"):
     def wording(self) -> str:
         where = on_nodes(self.instances, self.excepted_nodes)
         others = f", with its dependencies ({_listed(self.dependencies)})" if self.dependencies else ""
-        return f"Resource {self.resource} was requested to come online{where}{others}."
+        return f"Resource {self.subject()} was requested to come online{where}{others}."
 
 
-class ResourceWantedOffline(Fact, code="resource.wanted_offline"):
+class ResourceWantedOffline(ResourceRequest, code="resource.wanted_offline"):
     """A resource was requested to go offline."""
 
-    resource: str
     dependents: tuple[str, ...] = ()
 
     def wording(self) -> str:
         others = f", with its dependents ({_listed(self.dependents)})" if self.dependents else ""
-        return f"Resource {self.resource} was requested to go offline{others}."
+        return f"Resource {self.subject()} was requested to go offline{others}."
 
 
-class FailureRequested(Fact, code="resource.fail_asked"):
+class FailureRequested(ResourceRequest, code="resource.fail_asked"):
     """An administrator has made a resource fail, as a test."""
 
-    resource: str
-
     def wording(self) -> str:
-        return f"A failure of resource {self.resource} was requested."
+        return f"A failure of resource {self.subject()} was requested."
 
 
 class DependencyAdded(Fact, code="resource.dependency_added"):

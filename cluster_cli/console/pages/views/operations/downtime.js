@@ -49,6 +49,14 @@ async function load({ sinceMs, untilMs }, matching) {
   };
 }
 
+const nameOf = (row, { node }) => (row.instance_of && node ? `${row.instance_of} on ${node}` : row.name);
+
+// An instance of a parallel group is named by its node, so it gets a lane for each node on which it was down.
+function lanesByNode(row) {
+  const byNode = Map.groupBy(row.gaps, (gap) => nameOf(row, gap));
+  return [...byNode].map(([label, gaps]) => ({ ...row, label, gaps }));
+}
+
 // The service lists only the objects that had outages, and for a parallel group only its instances.
 function lanesOf({ rows, groups, matches }, nodes, isCurrent) {
   const gapsOf = (kind, name) => rows.find((each) => each.kind === kind && each.name === name)?.gaps ?? [];
@@ -59,7 +67,7 @@ function lanesOf({ rows, groups, matches }, nodes, isCurrent) {
     return { kind: "group", name, gaps, remark, linked: true };
   };
   const listed = new Set(groups.map((each) => each.name));
-  const instances = rows.filter((each) => each.kind === "group" && !listed.has(each.name));
+  const instances = rows.filter((each) => each.kind === "group" && !listed.has(each.name)).flatMap(lanesByNode);
   return [
     ...rows.filter((each) => each.kind === "cluster"),
     ...nodes.filter(matches).map(node),
@@ -120,12 +128,12 @@ function availabilityCard({ groups, notes }, period) {
 function outagesCard({ rows }, nowMs) {
   const all = rows.flatMap((row) => row.gaps.map((gap) => [row, gap])).sort(([, a], [, b]) => b.began_ms - a.began_ms);
   const line = ([row, gap]) => [
-    h("span", h("bdi", row.instance_of ? `${row.instance_of} on ${gap.node}` : row.name), h("span.muted", ` ${row.kind}`)),
+    h("span", h("bdi", nameOf(row, gap)), h("span.muted", ` ${row.kind}`)),
     moment(gap.began_ms),
     h("span.nowrap", lengthText(gap, nowMs)),
     gap.ended_ms === null ? badge("Ongoing", "bad") : gap.planned ? badge("Planned") : badge("Unplanned", "bad"),
     gap.cause,
-    button("Explain", () => explainOutage(row, gap, nowMs), { subject: `outage of ${row.name}` }),
+    button("Explain", () => explainOutage(row, gap, nowMs), { subject: `outage of ${nameOf(row, gap)}` }),
   ];
   const list = (some) =>
     table(["Object", "Began", "Duration", "Type", "Cause", ""], some.map(line), {

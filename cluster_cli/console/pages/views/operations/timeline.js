@@ -89,7 +89,7 @@ function runsOf(gaps, axis) {
 function mark(lane, run, axis, { nowMs, zoom }) {
   const [first, endedMs] = [run[0], run.at(-1).ended_ms];
   const what = run.length > 1 ? `${plural(run.length, "outage")}; select to zoom in` : first.cause;
-  const label = `${lane.name}, ${timeText(first.began_ms)}${run[1] ? "" : `, ${lengthText(first, nowMs)}`}: ${what}`;
+  const label = `${lane.label ?? lane.name}, ${timeText(first.began_ms)}${run[1] ? "" : `, ${lengthText(first, nowMs)}`}: ${what}`;
   const onclick = () => (run[1] ? zoom(first.began_ms, endedMs ?? nowMs) : explainOutage(lane, first, nowMs));
   const attributes = { type: "button", title: label, "aria-label": label, "data-key": first.began_ms, onclick };
   const tone = run.every((each) => each.planned) ? "warn" : "bad";
@@ -97,7 +97,8 @@ function mark(lane, run, axis, { nowMs, zoom }) {
 }
 
 function laneRow(lane, axis, options) {
-  const { kind, name, gaps, remark } = lane;
+  const { kind, gaps, remark } = lane;
+  const name = lane.label ?? lane.name;
   const downMs =
     gaps.reduce((sum, each) => sum + axis.share(each.ended_ms) - axis.share(each.began_ms), 0) * axis.spanMs;
   const total = gaps.length ? `${plural(gaps.length, "outage")}, ${duration(downMs)}` : "No outage";
