@@ -71,6 +71,8 @@ from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import MoveGroup
 
 FAILURE_STANDS_MS = 1_500
+FIRST_RUN_MS = 1_500
+"""How long a new program without checks must run for its start to count. After a failure it is watched for longer."""
 _QUICK_RESTARTS = sum(delay_ms < FAILURE_STANDS_MS for delay_ms in RESTART_BACKOFF_MS)
 """How many consecutive restarts follow too soon for the failure to count."""
 
@@ -122,10 +124,10 @@ class Progress:
     """The condition that a pending operation is waiting for."""
 
 
-def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:
-    """Return the progress of an operation on a group."""
+def of_group(config: Config, view: LiveView, group: Group, operation: Operation, now_ms: int = 0) -> Progress:
+    """Return the progress of an operation on a group. ``now_ms`` is the wall-clock time."""
     if operation is Operation.GROUP_SETTLE:
-        return _of_settling(config, group)
+        return _of_settling(config, group, now_ms)
     if (held := _held_by_constraint(config, group, starting=operation is not Operation.GROUP_OFFLINE)) is not None:
         return held
     status = group_summary(config, group)
@@ -150,7 +152,7 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
     return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 
-def _of_settling(config: Config, group: Group) -> Progress:
+def _of_settling(config: Config, group: Group, now_ms: int) -> Progress:
     """Return whether the group's programs work that are online merely because they were spawned."""
     members = (
         resource for instance in instances_or_self(config, group) for resource in config.resources_of(instance.id)
@@ -161,9 +163,22 @@ def _of_settling(config: Config, group: Group) -> Progress:
             last = program.failures[-1]
             why = _report(config, program, last.detail, f"{program.name} does not keep running.", last.node)
             return Progress(stage=Stage.FAILED, why=why)
-    if new := [program.name for program in programs if program.unproven and not program.restart_pending]:
-        return Progress(stage=Stage.PENDING, why=f"{new[0]} is new.", waits_for=f"{', '.join(new)} to keep running")
+    if new := [program.name for program in programs if _is_watched(config, program, now_ms)]:
+        why = f"{new[0]} has no ReadinessCheck, so it must keep running for a moment."
+        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{', '.join(new)} to keep running")
     return Progress(stage=Stage.DONE, why=f"The programs of group '{group.name}' keep running.")
+
+
+def _is_watched(config: Config, program: Resource, now_ms: int) -> bool:
+    """Return whether it is too early to tell that a program keeps running with its present values."""
+    if not program.unproven or program.restart_pending:
+        return False
+    if program.failures:
+        return True
+    if program.state is ResourceState.ONLINE:
+        return abs(now_ms - program.since_ms) < FIRST_RUN_MS  # The time may be that of another node's clock.
+    group = config.groups[program.group]
+    return group.instance_of is None or group.owned is not None  # An instance may have no node to run on.
 
 
 def _is_unchecked(config: Config, resource: Resource) -> bool:
