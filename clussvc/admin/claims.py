@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
+from clussvc.diagnostics.rules.single_host import single_host_notes
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -28,6 +29,7 @@ def claim_refusal(
     """
     if refusal := shared_interface_refusal(before, after, notes):
         return refusal
+    notes += [note for note in single_host_notes(before, after) if note not in notes]
     groups = {each.group for each in after.resources.values() if _differs(before.resources.get(each.id), each)}
     changed = [each for group in sorted(groups) for each in after.resources_of(group)]
     changed.sort(key=lambda resource: not _differs(before.resources.get(resource.id), resource))

@@ -127,6 +127,7 @@ LOAD_BALANCING: Final = {
     "nlb-not-converged": "A host does not converge with the others.",
     "nlb-settings-differ": "A host runs with other settings than the serving hosts.",
     "nlb-team-incomplete": "A member of a host's team does not serve.",
+    "nlb-single-host": "The farm lists several hosts, but its group can run on only one node at a time.",
     "nlb-needs-quorum": "The farm stops without quorum, although some of its hosts could go on.",
     "nlb-without-quorum": "The farm serves without quorum, so each node can control only its own host.",
     "nlb-unknown": "The node that reports on the farm has no quorum.",

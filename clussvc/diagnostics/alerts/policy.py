@@ -33,7 +33,7 @@ _ABSENCES: Final = _names(
 )
 _CHOSEN: Final = _names(
     "node-stopped node-paused node-joining maintenance-mode restart-pending dependency-offline provider-offline "
-    "quorum-expires nlb-host-stopped nlb-rule-stopped nlb-host-offline primary-address-pending"
+    "quorum-expires nlb-host-stopped nlb-rule-stopped nlb-host-offline nlb-single-host primary-address-pending"
 )
 """States that an administrator has chosen."""
 _AFTERMATH: Final = _names("resource-recovered monitor-died node-unstable quorum-unstable")

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from clussvc.diagnostics.rules.single_host import single_host_problem
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.problems import Health, Problem
@@ -52,6 +53,9 @@ def problems_of_farm(config: Config, farm: Farm) -> Iterator[Problem]:
             summary=summary.format(farm=farm.resource.name, node=problem.node),
             cause=_cause(farm, problem),
         )
+    single_host = single_host_problem(config, farm)
+    if single_host is not None and single_host.health is Health.DEGRADED:
+        yield single_host
 
 
 def _health(config: Config, farm: Farm, problem: Problem) -> Health:

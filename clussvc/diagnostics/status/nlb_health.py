@@ -8,12 +8,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.diagnostics.rules.autonomy_problems import held_failures, own_stopped_host
+from clussvc.diagnostics.rules.single_host import single_host_problem, single_host_sentence
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.groups.autonomy.observation import with_answering_hosts, with_host_states
 from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
-from clussvc.model.problems import Problem
+from clussvc.model.problems import Health, Problem
 from clussvc.model.view import LiveView
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.state.farm_state import Farm, FarmHealth, FarmHost, HostCondition, farm_of
@@ -36,8 +37,14 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
     hosts = [_host_row(farm, host, statuses.get(host.node.casefold(), {})) for host in farm.hosts]
     silent = [silent_host(config, farm.resource, host["node"]) for host in hosts if host["state"] == "unknown"]
     problems = [*farm.problems, *silent]
-    health = FarmHealth.DEGRADED if problems and farm.health is FarmHealth.OK else farm.health
     tolerance = farm_tolerance(config, farm)
+    tolerance_text = tolerance.text
+    single_host = single_host_problem(config, farm)
+    if single_host is not None and single_host.health is Health.DEGRADED:
+        problems.append(replace(single_host, cause=single_host_sentence(single_host)))
+    elif single_host is not None:
+        tolerance_text = f"{single_host_sentence(single_host)} {single_host.next_step}"
+    health = FarmHealth.DEGRADED if problems and farm.health is FarmHealth.OK else farm.health
     return {
         "name": farm.resource.name,
         "group": config.groups[farm.resource.group].name,
@@ -46,7 +53,7 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
         "headline": farm.headline,
         "serving": len(farm.serving()),
         "survives": tolerance.failures,
-        "tolerance": tolerance.text,
+        "tolerance": tolerance_text,
         "buckets": farm.properties.cluster.bucket_count,
         "hosts": hosts,
         "rules": [
@@ -182,13 +189,14 @@ def _host_row(farm: Farm, host: FarmHost, status: Status) -> FarmHostRow:
         "state": state,
         "serving": host.serving,
         "connections": open_connections(status),
+        "closing": status.get("statistics", {}).get("closing_connections", 0),
         "because": " ".join(each.cause for each in host.problems),
         "rules": [_rule_row(farm, host, rule, status) for rule in farm.rules],
     }
 
 
 def open_connections(status: Status) -> int | None:
-    """Return the number of connections that keep a host draining."""
+    """Return the number of connections that the client has not closed."""
     count: int | None = status.get("statistics", {}).get("open_connections")
     return count
 

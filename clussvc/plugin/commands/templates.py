@@ -34,6 +34,7 @@ from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.plugin import API_VERSION
 from clussvc.plugin.commands.current import SESSION
+from clussvc.plugin.commands.kinds import PORT
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.secret_values import from_environment_file
 from clussvc.plugin.commands.session import CommandFailed
@@ -46,7 +47,7 @@ SCRIPTS: Final = (
     else _RELEASE / "resource_scripts"
 )
 ADDED: Final = Path("/etc/clussvc/templates")
-FIRST: Final = ("systemd-unit", "application", "postgresql-ha")
+FIRST: Final = ("systemd-unit", "application", "farm", "postgresql-ha")
 """The templates that the console offers first."""
 FIRST_TYPE: Final = "Generic Service"
 """The type that the console proposes for a new resource."""
@@ -61,8 +62,8 @@ _VOLUME_VALUES: Final = {
 """The values that every template with a disk takes as well."""
 VOLUME_DISK: Final = "/dev/volume"
 """The value of ``disk`` that stands for a volume, until its resource is replaced."""
-_FENCING_VALUE: Final = "fencing_required"
-_FENCING_HELP: Final = "0 to accept a disk that no reservation, lock or fence device protects"
+FENCING_VALUE: Final = "fencing_required"
+_FENCING_HELP: Final = "no: accept a disk that no reservation, lock or fence device protects"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,7 +74,15 @@ class TemplateValue:
     default: str | None = None
     """The default; None if the value is required."""
     kind: str = "text"
-    """``text``; ``address``: addresses with prefix lengths; ``secret``: generated if it is not given."""
+    """``text``; ``address``: addresses with prefix lengths; ``secret``: generated if it is not given; ``port``: a
+    port number; ``nodes``: names of nodes, by default all.
+    """
+    label: str = ""
+    """Its caption in the console, if its name is not clear enough."""
+    choices: Sequence[str] = ()
+    """The only texts that it may have. If there are none, it may have any."""
+    single: bool = False
+    """The value must not have several addresses."""
     host_prefix: bool = False
     """The value must be one address with the prefix length 32 or 128, which may be left out."""
     required_with: str = ""
@@ -98,6 +107,8 @@ class TemplateResource:
     group: str = "{group}"
     optional: Mapping[str, str] = field(default_factory=dict)
     """Private properties that are set only if their value is not empty."""
+    owners: str = ""
+    """The name of a value of the kind ``nodes``, which has its possible owners."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,12 +157,19 @@ class Template:
         lists = {pattern: name for name, pattern in optional if name.casefold() in VARIABLE_LISTS}
         return {value: lists[f"{{{value}}}"] for value in self.values if f"{{{value}}}" in lists}
 
-    def resources_for(self, group: str, given: Mapping[str, str], *, lists: Sequence[Assigned] = ()) -> list[Change]:
+    @property
+    def takes_nodes(self) -> bool:
+        """Whether ``resources_for`` needs the names of the cluster's nodes."""
+        return any(value.kind == "nodes" for value in self.values.values())
+
+    def resources_for(
+        self, group: str, given: Mapping[str, str], *, lists: Sequence[Assigned] = (), nodes: Sequence[str] = ()
+    ) -> list[Change]:
         """Return the changes that fill the new group and create any additional groups.
 
         ``lists`` has those of the ``given`` values that came as separate items. Raises CommandFailed with all problems.
         """
-        known = self._complete(group, self._with_mirror_as_disk(given))
+        known = self._complete(group, self._with_mirror_as_disk(given), nodes)
         groups: list[Change] = []
         wanted: list[Change] = []
         for more in (each for each in self.groups if not each.when or known[each.when]):
@@ -168,10 +186,12 @@ class Template:
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             private += _optional_properties(one, lists)
             common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
-            if known.get(_FENCING_VALUE) and _names_shared_disk(one.part.private):
-                common.append(_assigned("FencingRequired", known[_FENCING_VALUE]))
+            if known.get(FENCING_VALUE) and _names_shared_disk(one.part.private):
+                common.append(_assigned("FencingRequired", known[FENCING_VALUE]))
             group_name = _substituted(one.part.group, known)
             created.append(api.resource.create(one.name, one.part.type, group_name, False, common, private))
+            if one.part.owners:
+                created += _only_on(one.name, split_list(known[one.part.owners]), nodes)
         return groups + created + self._dependencies(parts, known) + wanted
 
     def check_shared_groups(self, group: str, given: Mapping[str, str], existing: Collection[str]) -> None:
@@ -258,7 +278,7 @@ class Template:
         mount = {"mount": path} if path and "mount" in self.values else {}
         return {**given, **mount, "disk": VOLUME_DISK} if volume else given
 
-    def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
+    def _complete(self, group: str, given: Mapping[str, str], nodes: Sequence[str] = ()) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""
         problems = [f"unknown value {name!r}" for name in given if name not in self.values]
         known = {"group": group, "scripts": str(SCRIPTS)}
@@ -274,13 +294,10 @@ class Template:
             if value.required_with and bool(typed) != _is_given(value.required_with, given):
                 other = value.required_with if "=" in value.required_with else f"{value.required_with}="
                 problems.append(f"give {name}= and {other} together, or neither")
-            if value.kind == "address":
-                try:
-                    if value.host_prefix and text:
-                        known[name] = text = _host_prefix(text)
-                    known |= _address_values(name, text)
-                except ValueError as error:
-                    problems.append(f"{name}={text}: {error}")
+            try:
+                known |= _checked_values(name, value, text, nodes)
+            except ValueError as error:
+                problems.append(f"{name}={text}: {error}")
         if problems:
             names_are_right = given.keys() <= self.values.keys() <= known.keys()
             takes = "" if names_are_right else f" Its values are: {', '.join(self.values)}."
@@ -399,7 +416,7 @@ def _content(path: Path, paths: Mapping[str, Path]) -> dict[str, Any]:
         if "{disk}" in disks and not added.keys() & content.get("values", {}).keys():
             content["values"] = {**content.get("values", {}), **added}
     if any(_names_shared_disk(each.get("private", {})) for each in content["resources"]):
-        content.setdefault("values", {}).setdefault(_FENCING_VALUE, {"default": "", "help": _FENCING_HELP})
+        content.setdefault("values", {}).setdefault(FENCING_VALUE, {"default": "", "help": _FENCING_HELP})
     return content
 
 
@@ -427,10 +444,14 @@ def _check(template: Template) -> None:
     for name, value in template.values.items():
         if value.kind == "address":
             known |= _address_values(name, "192.0.2.1/24").keys()
+        if value.kind == "nodes":
+            known |= _node_values(name, "", ()).keys()
     for more in template.groups:
         if more.when and more.when not in known:
             raise ValueError(f"{more.name!r} uses the undeclared value {more.when!r}")
     for part in template.resources:
+        if part.owners and (part.owners not in template.values or template.values[part.owners].kind != "nodes"):
+            raise ValueError(f"the owners of {part.name!r} must be a value of the kind 'nodes'")
         texts = (
             part.name,
             part.group,
@@ -457,6 +478,43 @@ def _substituted(text: str, known: Mapping[str, str]) -> str:
         return next(filter(None, map(known.get, names)), "") if known.keys() >= set(names) else found[0]
 
     return _PLACEHOLDER.sub(value_of, text)
+
+
+def _checked_values(name: str, value: TemplateValue, text: str, nodes: Sequence[str]) -> dict[str, str]:
+    """Return a value in its usual spelling, and the values derived from it. Raises ValueError."""
+    if value.kind == "nodes":
+        return _node_values(name, text, nodes)
+    if value.kind == "address":
+        if value.single and "," in text:
+            raise ValueError("give only one address")
+        text = _host_prefix(text) if value.host_prefix and text else text
+        return {name: text, **_address_values(name, text)}
+    if value.kind == "port" and text:
+        return {name: str(PORT.convert(text.strip()))}
+    if value.choices and text:
+        spelled = {choice.casefold(): choice for choice in value.choices}
+        if text.casefold() not in spelled:
+            raise ValueError(f"give one of {', '.join(value.choices)}")
+        return {name: spelled[text.casefold()]}
+    return {}
+
+
+def _node_values(name: str, text: str, nodes: Sequence[str]) -> dict[str, str]:
+    """Return the named nodes, or else all, also in the form of a farm's HostParameters. Raises ValueError."""
+    spelled = {node.casefold(): node for node in nodes}
+    named = [node.strip() for node in text.split(",") if node.strip()]
+    for node in named if nodes else ():
+        if node.casefold() not in spelled:
+            raise ValueError(f"there is no node {node!r}; the nodes are: {', '.join(nodes)}")
+    chosen = [*dict.fromkeys(spelled.get(node.casefold(), node) for node in named or nodes)]
+    priorities = [f"{node} priority={number}" for number, node in enumerate(chosen, 1)]
+    return {name: ",".join(chosen), f"{name}.priorities": ",".join(priorities)}
+
+
+def _only_on(resource: str, owners: Sequence[str], nodes: Sequence[str]) -> list[Change]:
+    """Return the changes that limit a new resource to these owners, also when further nodes join."""
+    others = [api.resource.remove_owner(resource, node) for node in nodes if node not in owners]
+    return [api.resource.set_all_owners(resource, True), *others]
 
 
 def _host_prefix(text: str) -> str:

@@ -26,7 +26,8 @@ def _expand(draft: Draft, group: str, declared: object) -> None:
     for name, value in template.values.items():
         if value.kind == "secret" and not given.get(name):
             given[name] = draft.random_hex(24)
-    changes = template.resources_for(group, given, lists=lists)
+    nodes = [node.name for node in draft.config.nodes.values()]
+    changes = template.resources_for(group, given, lists=lists, nodes=nodes)
     if draft.config.group_named(group) is None:
         _create(draft, group, template, given, changes)
     else:

@@ -92,7 +92,8 @@ def _resources(
 
     template = templates.Templates(PACKAGES).find(template_name)
     given = template_changes.with_former_defaults(session, template, name, given)
-    changes = template.resources_for(name, given, lists=lists)
+    nodes = [row["name"] for row in session.call(api.node.status())] if template.takes_nodes else []
+    changes = template.resources_for(name, given, lists=lists, nodes=nodes)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
     return template_changes.with_mirror(session, template, changes, given)

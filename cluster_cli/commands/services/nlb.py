@@ -66,7 +66,10 @@ def create(
     mode: str | None,
     interface: str | None,
 ) -> Screen:
-    """Create a farm, which stays offline."""
+    """Create a farm, which stays offline.
+
+    To create it together with its program, use 'cluster group create GROUP --template farm'.
+    """
     vip, _, prefix = address.partition("/")
     if not prefix:
         raise UsageError("--address needs a prefix length, as in 192.0.2.10/24.")
