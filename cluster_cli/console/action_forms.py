@@ -9,13 +9,13 @@ from clussvc.admin.packages import discovery
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.plugin.commands.actions import DECLARED, Action
 from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter
-from clussvc.plugin.commands.kinds import LocalFile
+from clussvc.plugin.commands.kinds import Amount, LocalFile, Number
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.console.calls import key_of
 from cluster_cli.console.fields import Control, Field
+from cluster_cli.console.labels import label_of
 
 _DEFAULT_SECTION: Final = "Commands"
-_ACRONYMS: Final = ("dns", "gtid", "id", "lsn", "ou", "xid")
 
 
 def forms_of(manifest: Manifest, kind: str, name: str) -> list[dict[str, Any]]:
@@ -78,18 +78,23 @@ def _field(action: Action, parameter: Parameter) -> dict[str, Any]:
     key = key_of(parameter)
     control: Control = "flag" if parameter.kind is None else "list" if parameter.many else "text"
     choices: tuple[tuple[object, str], ...] = ()
+    required = parameter.required or key in action.required
     if parameter.kind is not None:
         choices = tuple((choice, choice) for choice in parameter.kind.choices)
+        if control == "text" and choices:
+            control, choices = "choice", (("", "choose one" if required else "default"), *choices)
+        elif control == "text" and isinstance(parameter.kind, Number):
+            control = "number"
     elif parameter.absent is None:
         control = "choice"
         choices = (("", "unchanged"), ("1", "yes"), ("0", "no"))
-    label = " ".join(word.upper() if word in _ACRONYMS else word for word in key.replace("_", "-").split("-"))
     field = Field(
         name=key,
-        label=label[:1].upper() + label[1:],
+        label=label_of(key),
         control=control,
         help=parameter.help,
-        required=parameter.required or key in action.required,
+        unit=parameter.kind.unit if isinstance(parameter.kind, Amount) else "",
+        required=required,
         prominent=action.fields is None or key in action.fields,
         choices=choices,
     )

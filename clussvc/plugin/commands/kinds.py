@@ -68,12 +68,12 @@ class Amount(Word):
 
     def __init__(self, name: str, unit: str, minimum: int = 1, maximum: int = units.DWORD_MAX) -> None:
         super().__init__(name)
-        self._unit, self._minimum, self._maximum = unit, minimum, maximum
+        self.unit, self._minimum, self._maximum = unit, minimum, maximum
 
     def convert(self, text: str) -> int:
-        number = units.parse(text, self._unit)
+        number = units.parse(text, self.unit)
         if not self._minimum <= number <= self._maximum:
-            limits = " to ".join(units.rounded(limit, self._unit) for limit in (self._minimum, self._maximum))
+            limits = " to ".join(units.rounded(limit, self.unit) for limit in (self._minimum, self._maximum))
             raise ValueError(f"{text!r} is outside {limits}")
         return number
 

@@ -40,7 +40,7 @@ def control(page, label, node, preview):
 
 def test_hosts_are_drained_stopped_and_started(page, console):
     press(page, "Load balancing", "link")
-    expect_text(page, "There is no load-balanced cluster")
+    expect_text(page, "There is no farm")
     create_farm(console)
     expect_text(page, f"{FARM} serves on 2 of 2 hosts")
     expect_text(page, "default hostYes75 %1,201", "tr[data-key=NODE1]")

@@ -230,7 +230,7 @@ def test_a_value_that_its_control_spells_differently_is_not_an_edit(console, pag
     open_page(page, "Settings")
     press(page, "Edit mail server")
     show_all_fields(page)
-    page.get_by_label("NotifyMailFrom", exact=True).fill("a@example.com")
+    page.locator("[name=NotifyMailFrom]").fill("a@example.com")
     save(page)
 
     assert "TLS" == console.access.config().setting("NotifyMailSecurity")

@@ -4,6 +4,7 @@ import { capitalized } from "../core/format.js";
 import { MASK, displayed, entriesOf, fieldText, textOf } from "../core/values.js";
 import { checkbox, choice, field, fill, h, notice, propertyName } from "../widgets/index.js";
 import { Entries } from "./entries.js";
+import { selectionControl } from "./selection.js";
 
 const EXAMPLES = { ms: "30 s or 10 min", s: "30 s or 10 min", min: "2 h or -30 min", h: "6 h or 2 d" };
 const ON = ["1", "true", "yes", "on"];
@@ -38,6 +39,7 @@ function inputFor(spec, stored) {
 
 // Returns the field for a value. `names` are those of the items of a secret list.
 export function controlFor(spec, stored = null, { label = propertyName(spec), names = [] } = {}) {
+  if (spec.control === "selection") return selectionControl(spec, label);
   return spec.control === "entries" ? new Entries(spec, names, label) : new Control(spec, stored, label);
 }
 
@@ -55,7 +57,7 @@ export class Control {
       isList && " One item on each line.",
       isList && stored === MASK && " The list is secret, so what you enter replaces all its items.",
     ];
-    input.required = spec.required && stored === null && !["flag", "choice"].includes(spec.control);
+    input.required = spec.required && stored === null && spec.control !== "flag";
     if (stored === MASK || (spec.control === "secret" && stored !== null)) input.placeholder = "Unchanged";
     if (spec.unit) input.addEventListener("input", () => this.showUnit());
     const described = help.some(Boolean) && help;

@@ -30,3 +30,20 @@ export function selection(legend, names, chosen, { ordered = false, help = "" } 
     },
   };
 }
+
+// The field of a new object that takes any number of its choices. At first, all are selected.
+export function selectionControl(spec, label) {
+  const names = spec.choices.map(([value]) => value);
+  const { element, selected } = selection(label, names, names, { help: spec.help });
+  return {
+    spec,
+    element,
+    stored: null,
+    get edited() {
+      return selected().length < names.length;
+    },
+    get value() {
+      return selected().join(",");
+    },
+  };
+}

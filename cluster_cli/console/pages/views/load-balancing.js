@@ -1,14 +1,16 @@
 // The Load balancing page: the health of each farm, its hosts and their shares, and the commands that control a host.
 
-import { query } from "../core/api.js";
+import { may, query } from "../core/api.js";
 import { capitalized, plural } from "../core/format.js";
 import {
-  action, badge, card, cardWith, codeBlock, empty, groupLink, h, nodeLink, none, notice, pageHeader, patch, show, table,
+  action, badge, button, card, cardWith, empty, groupLink, h, nodeLink, none, notice, pageHeader, patch, show, table,
 } from "../widgets/index.js";
+import { openTemplate } from "./groups/new.js";
 import { nextStep } from "./groups/next-step.js";
 
 const PROBLEMS_OPEN = 2;
-const EXAMPLE = "cluster nlb create FARM --address 192.0.2.10/24 --hosts NODE1,NODE2";
+// A host in these states does not run, so there is nothing to drain or stop.
+const NOT_RUNNING = ["down", "spare", "offline", "failed"];
 
 const STATE_TONES = {
   default: "good",
@@ -43,6 +45,7 @@ const COMMANDS = [
     command: "drainstop",
     icon: "pause",
     from: ["started"],
+    needsRunning: true,
     intro: "The host accepts no new clients, and stops when its open connections have ended.",
     done: "is draining",
   },
@@ -51,6 +54,7 @@ const COMMANDS = [
     command: "stop",
     icon: "stop",
     from: ["started", "draining"],
+    needsRunning: true,
     intro: "The host stops at once, and its open connections are lost. Drain it to let them finish.",
     danger: true,
   },
@@ -61,7 +65,9 @@ const hostName = ({ id, node }) => (/^[\d.]+$/.test(node) ? String(id) : node);
 
 function hostActions(farm, host) {
   const drained = host.desired === "draining" && host.state === "stopped";
-  const offered = COMMANDS.filter((each) => each.from.includes(drained ? "stopped" : host.desired));
+  const applies = ({ from, needsRunning }) =>
+    from.includes(drained ? "stopped" : host.desired) && !(needsRunning && NOT_RUNNING.includes(host.state));
+  const offered = COMMANDS.filter(applies);
   const subject = `${host.node} of ${farm.name}`;
   return offered.map(({ label, command, icon, intro, danger, done }) =>
     action(label, { nlb: command, values: { farm: farm.name, host: hostName(host) } }, {
@@ -102,9 +108,10 @@ function hostRow(farm, host) {
 }
 
 // The headline already says that nobody is served, so that problem adds only its next step.
-function problem({ headline }, { health, cause, next_step: step }) {
+function problem({ headline }, row) {
+  const { health, cause } = row;
   const tone = { failed: "bad", unknown: "idle" }[health] ?? "warn";
-  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep({ next_step: step }));
+  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep(row));
 }
 
 function problems(farm) {
@@ -130,7 +137,7 @@ function farmCard(farm) {
       farm.tolerance && h("p.muted", farm.tolerance),
       problems(farm),
     ),
-    table(heads, farm.hosts.map((each) => hostRow(farm, each)), { empty: "It has no hosts; nlb addhost adds one." }),
+    table(heads, farm.hosts.map((each) => hostRow(farm, each)), { empty: "It has no hosts." }),
   );
   made.dataset.key = farm.name;
   return made;
@@ -139,11 +146,13 @@ function farmCard(farm) {
 async function farmCards() {
   const farms = await query("Nlb", "health");
   if (farms.length) return farms.map(farmCard);
-  return card("", empty("There is no load-balanced cluster. Create one on any node:"), codeBlock(EXAMPLE));
+  return card("", empty("There is no farm."));
 }
 
 export function loadBalancing() {
   const body = h("div");
   const subtitle = "The hosts of a farm share one address. Each accepts its share of the clients.";
-  return { content: [pageHeader("Load balancing", { subtitle }), body], refresh: () => show(body, farmCards, patch) };
+  const create = may("administrator") && button("New farm", () => openTemplate("farm"), { icon: "plus", kind: "primary" });
+  const header = pageHeader("Load balancing", { subtitle, actions: [create] });
+  return { content: [header, body], refresh: () => show(body, farmCards, patch) };
 }

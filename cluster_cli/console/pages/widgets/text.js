@@ -15,7 +15,8 @@ export const moment = (ms) => h("time.muted", { datetime: new Date(ms).toISOStri
 export const none = (text = "None") => h("span.muted", text);
 
 // The name of a property, after its readable label if it has one.
-export const propertyName = ({ name, label }) => (label ? [label, " ", h("span.property-name", name)] : name);
+export const propertyName = ({ name, label }) =>
+  label && label !== name ? [label, " ", h("span.property-name", name)] : name;
 
 // Puts a separator between elements.
 export const joined = (parts, separator = ", ") => parts.map((each, at) => [at > 0 && separator, each]);

@@ -14,7 +14,7 @@ from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.declaration import argument, change, option, query
-from clussvc.plugin.commands.kinds import GROUP, NODE, NodePath, Word
+from clussvc.plugin.commands.kinds import GROUP, NODE, Amount, NodePath, Word
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output import layout
 from clussvc.plugin.commands.output.screen import Screen, printable
@@ -28,7 +28,7 @@ Row = Mapping[str, Any]
 STOP_LIMIT_S: Final = 120.0
 
 
-class _Size(Word):
+class _Size(Amount):
     """A size with a unit, which is converted to MiB."""
 
     def convert(self, text: str) -> int:
@@ -36,7 +36,7 @@ class _Size(Word):
 
 
 _GROUP: Final = argument("group", GROUP)
-_SIZE: Final = argument("size", _Size("size"))
+_SIZE: Final = argument("size", _Size("size", "MiB"))
 
 
 @query("volume list")

@@ -1,7 +1,6 @@
 // The New group page. Its choices and fields come from the templates.
 
 import { commandOn, may, post } from "../../core/api.js";
-import { capitalized } from "../../core/format.js";
 import { arranged, controlFor } from "../../forms/controls.js";
 import {
   card, confirm, field, form, h, hrefOf, notice, pageHeader, row, show, submitButton,
@@ -11,9 +10,14 @@ const EMPTY = { name: "", description: "No resources yet. You add them one by on
 
 // The form is kept until its group is created, so that leaving the page or switching templates loses no input.
 let draft = null;
+let preferred = "";
 
 function templateChoice(template, checked, chosen) {
-  const input = h("input", { type: "radio", name: "template", checked, onchange: () => chosen(template) });
+  const onchange = () => {
+    input.checked = true;
+    chosen(template);
+  };
+  const input = h("input", { type: "radio", name: "template", value: template.name, checked, onchange });
   return h("label.template", input, h("span", h("strong", template.name || "Empty group"), template.description));
 }
 
@@ -26,7 +30,7 @@ function newGroupForm(templates) {
     const typed = controlsOf.get(template)?.filter((each) => each.edited) ?? [];
     template = chosen;
     if (!controlsOf.has(chosen)) {
-      controlsOf.set(chosen, chosen.fields.map((spec) => controlFor(spec, null, { label: capitalized(spec.name) })));
+      controlsOf.set(chosen, chosen.fields.map((spec) => controlFor(spec, null, { label: spec.label })));
     }
     const address = (controls) => controls.find((each) => each.spec.name === "address");
     if (address(typed) && address(controlsOf.get(chosen))) address(controlsOf.get(chosen)).text = address(typed).text;
@@ -59,9 +63,22 @@ async function loadForm() {
   return newGroupForm([...(await post({ fields: ["template"] })), EMPTY]);
 }
 
+// Opens the page with this template chosen.
+export function openTemplate(name) {
+  preferred = name;
+  location.hash = hrefOf("new");
+}
+
+async function draftForm() {
+  draft ??= await loadForm();
+  if (preferred) draft.querySelector(`[name=template][value="${preferred}"]`)?.dispatchEvent(new Event("change"));
+  preferred = "";
+  return draft;
+}
+
 export function newGroup() {
   const content = h("div");
-  if (may("administrator")) show(content, async () => (draft ??= await loadForm()));
+  if (may("administrator")) show(content, draftForm);
   else content.append(notice("info", "Only an administrator can create a group."));
   const subtitle = "The group is created offline and validated on every node. You start it when it is ready.";
   return { content: [pageHeader("New group", { subtitle, parent: ["Groups", "#groups"] }), content] };

@@ -11,7 +11,7 @@ import {
 const DESTRUCTIVE = "Destructive";
 
 function typed({ spec, value }) {
-  return ["flag", "choice"].includes(spec.control) ? value === "1" : value;
+  return spec.kind ? value : value === "1";
 }
 
 function controlFor(spec) {
