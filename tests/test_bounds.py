@@ -100,7 +100,7 @@ REPLICATED = (
     ("Resource.failures", "one for each node", "a start by hand, or the restart period after a recovery"),
     (
         "TypeDeclaration.private TypeDeclaration.required_dependencies TypeDeclaration.claims"
-        " TypeDeclaration.capabilities PropertyInfo.default ExclusiveClaim.properties",
+        " TypeDeclaration.capabilities PropertyInfo.default PropertyInfo.words ExclusiveClaim.properties",
         "TYPE_PROPERTIES_MAX, and one log entry",
         "each version replaces them",
     ),
