@@ -123,7 +123,7 @@ DATABASE = (
 PATHS = (
     (
         "birth.json boot calls clone clussvc.reserve groups krb5.conf lock lock-identity outdated permit.json"
-        " host-commands.json alerts.json self-fencing.json strays will.json *.new"
+        " host-commands.json alerts.json self-fencing.json strays will.json *.new console-link"
         " CLONE_NAME OVERRULED_NAME SOCKET_NAME V1_PREFIX_FILE",
         "one file",
         "it is overwritten",

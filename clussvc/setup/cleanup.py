@@ -50,7 +50,7 @@ WAIT_S_MAX: Final = 86_400.0
 BOOTSTRAP_FILE: Final = "birth.json"
 OWN: Final = re.compile(
     r"birth\.json|keys|log(-\d+)?|cluster\.db(-wal|-shm|-journal|-copy)?|run|boot|machine|forgotten|overruled|outdated"
-    r"|clone|lost|conversion|forced\.json|\.forced\.json\.new"
+    r"|clone|lost|conversion|console-link|forced\.json|\.forced\.json\.new"
     r"|start-request|permit\.json|\.(birth\.json|permit\.json|boot|machine|forgotten|overruled|outdated|clone)\.new"
 )
 """The files that a node creates in its data directory. Anything else there is left alone."""

@@ -1,23 +1,27 @@
 """Manager of the web console process, which runs while the cluster has a ConsolePort or the HTTP API, or after a
-sign-in link was requested.
+sign-in link was requested. In that case it returns after a restart or a reboot, because a page may be waiting for it.
 
 The process receives its settings and the tickets of sign-in links through a pipe, and exits when the pipe closes.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import secrets
 import select
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any, Final
 
 import structlog
 
 from clussvc.admin.console_sessions import ConsoleSessions
+from clussvc.admin.roles import SESSION_S
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
@@ -50,6 +54,8 @@ class ConsoleManager:
         self._stopped = threading.Event()
         self._problem = ""
         """Why the process could not be started."""
+        self._may_resume = True
+        """The first configuration is still to come."""
 
     def update_config(self, config: Config) -> None:
         """Apply the console settings of a new configuration. Does not block."""
@@ -61,6 +67,28 @@ class ConsoleManager:
             self._hosts = hosts
             self._wanted = wanted
             threading.Thread(target=self._supervise, args=(wanted,), name="console", daemon=True).start()
+        if self._may_resume and not wanted["ConsolePort"]:
+            threading.Thread(target=self._resume, name="console", daemon=True).start()
+        self._may_resume = False
+
+    @property
+    def _link_marker(self) -> Path:
+        """An empty file that was modified when the latest link was created."""
+        return self._node_config.data / "console-link"
+
+    def _resume(self) -> None:
+        """Serve the console again if a page may still be open, such as the one that has had this node rebooted."""
+        try:
+            age_s = time.time() - self._link_marker.stat().st_mtime
+        except OSError:
+            return
+        with self._lock:
+            if age_s >= SESSION_S or self._stopped.is_set() or self._wanted["ConsolePort"] == "0":
+                return
+            try:
+                self._ensure_running()
+            except ClusterError as error:
+                log.warning("console.refused", because=error.message)
 
     def http_api_state(self, _question: Mapping[str, Any]) -> dict[str, Any]:
         """Answer another node's query with the URL of the HTTP API, or with why it is not served."""
@@ -81,6 +109,8 @@ class ConsoleManager:
         with self._lock:
             self._ensure_running()
             served = self._request({"ticket": ticket, "link": link_id, "who": who})
+        with contextlib.suppress(OSError):  # The console is needed most when the disk is full.
+            self._link_marker.touch(mode=0o600)
         return {"link": f"{served['address']}#ticket={ticket}", "fingerprint": served["fingerprint"]}
 
     def stop(self) -> None:

@@ -23,8 +23,8 @@ class Process:
         pass
 
 
-def test_the_http_api_alone_keeps_the_process_running_until_it_is_disabled(monkeypatch):
-    node = SimpleNamespace(node_id=1, addresses=("192.0.2.1",), cluster_id="c", socket="s", keys="k", run="r")
+def test_the_http_api_alone_keeps_the_process_running_until_it_is_disabled(monkeypatch, tmp_path):
+    node = SimpleNamespace(node_id=1, addresses=("192.0.2.1",), cluster_id="c", socket="s", keys="k", data=tmp_path)
     manager, started = console.ConsoleManager(node), []
 
     def start(settings):
