@@ -11,6 +11,7 @@ from clussvc.api.support.roles import Role
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
     from clussvc.api.results.patching import (
+        PatchContinuation,
         PatchDifference,
         PatchFailure,
         PatchJob,
@@ -26,13 +27,21 @@ OBJECT: Final = ApiObject("Patch")
 
 
 @OBJECT.operation(Role.OPERATOR, NAMED_BY_HANDLER, risks=NODE_OUTAGE, accepted_by=Role.ADMINISTRATOR)
-def run(nodes: list[str] | None = None) -> OperationRow:
-    """Patch these nodes, or all, with the stored settings."""
+def run(nodes: list[str] | None = None, continues: int | None = None) -> OperationRow:
+    """Patch these nodes, or all, with the stored settings.
+
+    ``continues`` is the number of a cancelled or failed run. Only the nodes that it has not finished are patched.
+    """
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, risks=NODE_OUTAGE)
-def run_with(settings: dict[str, str], nodes: list[str] | None = None, force: bool = False) -> OperationRow:
-    """Like ``run``, but override settings such as ``PatchCommand``. ``force`` accepts the outages of the preview."""
+def run_with(
+    settings: dict[str, str], nodes: list[str] | None = None, force: bool = False, continues: int | None = None
+) -> OperationRow:
+    """Like ``run``, but override settings such as ``PatchCommand``. ``force`` accepts the outages of the preview.
+
+    A continued run keeps its own overrides, except those that are given here.
+    """
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, risks=HARMLESS)
@@ -48,6 +57,11 @@ def status() -> PatchStatus:
 @OBJECT.query()
 def report(number: int | None = None) -> PatchReport:
     """Return the report of the run with that operation number, or of the latest run."""
+
+
+@OBJECT.query()
+def continuation(number: int | None = None) -> PatchContinuation:
+    """Return what is left of the run with that operation number, or of the latest run that has left nodes unpatched."""
 
 
 @OBJECT.query()
@@ -67,7 +81,7 @@ def node_state(name: str, groups: list[str] | None = None) -> PatchNodeState:
 
 @OBJECT.query()
 def readiness(name: str) -> PatchReadiness:
-    """Run the node's readiness checks for all resources that it may own."""
+    """Run the node's preflight checks for all resources that it may own."""
 
 
 @OBJECT.query()

@@ -26,6 +26,7 @@ from tests.cli.test_screens import play
 
 QUERIES = [declaration for declaration in PACKAGES.declarations() if isinstance(declaration, QueryType)]
 QUERIES = [query for query in QUERIES if query not in (api.patch.job, api.patch.report)]  # They need a patch run.
+QUERIES.remove(api.patch.continuation)  # It needs a failed one.
 QUERIES.remove(api.deployment.start_hook)  # Only an operation may call it.
 QUERIES.remove(application_requests.start_job)  # Likewise.
 

@@ -20,7 +20,8 @@ def world(tmp_path):
 def test_the_current_step_is_named(world, tmp_path):
     output = " ".join(run_command(tmp_path, "operation", "show", "1").output.split())
 
-    assert "Steps: 0/2 done Current step: restart instance" in output
+    assert "Steps: 0/2 Current step: restart instance on NODE1" in output
+    assert "restart instance NODE2 pending" in output
 
 
 def test_wait_takes_seconds(world, tmp_path):

@@ -19,10 +19,11 @@ class FakeMachines:
     def __init__(self, access):
         self.access, self._inquire = access, access.inquire
         self.facts = {"unmanaged": "", "manager": "apt", "starts_at_boot": True, "pending": ["nginx"]}
+        self.facts["update_command"] = "apt-get upgrade"
         self.replies = {}
         self.inventories = {}
         self.unready = {}
-        """The problems that the readiness checks find, by node and resource."""
+        """The problems that the preflight checks find, by node and resource."""
         self.jobs = {}
         """The groups that ran on the node when each job started, by operation, node and action."""
         self.on_start = lambda node, action: None

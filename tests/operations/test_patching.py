@@ -1,7 +1,6 @@
 """Patch runs on a fake cluster: the order, the checks, failures, the schedule and the roles."""
 
 import json
-import shlex
 from dataclasses import replace
 
 import pytest
@@ -34,6 +33,11 @@ class Patching(World):
         self.finish(self.send(api.patch.run_with(SHORT | settings, nodes, force))["number"])
         validate(api.patch.status, self.send(api.patch.status()))
         return self.send(api.patch.report())
+
+    def unfinished(self):
+        left = self.send(api.patch.continuation())
+        validate(api.patch.continuation, left)
+        return left["nodes"]
 
     def states(self):
         return [node["state"] for node in self.send(api.node.status())]
@@ -156,7 +160,8 @@ def test_a_failed_update_stops_the_run_and_the_next_run_begins_there(world):
     assert outcomes(report) == {"NODE2": "patched", "NODE3": "failed", "NODE1": "not started"}
     assert "apt exited with status 100" in report["error"]
     assert report["output"] == FAILED["output"]
-    assert report["remedy"].endswith("--health-timeout 3s --nodes NODE3,NODE1")
+    assert report["remedy"].endswith("To continue: cluster patch continue 1")
+    assert world.unfinished() == ["NODE3", "NODE1"]
     assert world.send(api.patch.node_state("NODE3"))["online"] == []
     assert next(iter(world.problems())) == "operation-incomplete"
     assert "The next run clears this problem" in world.problems()["operation-incomplete"]["next_step"]
@@ -174,7 +179,8 @@ def test_a_failed_update_stops_the_run_and_the_next_run_begins_there(world):
 
 def test_resuming_a_failed_node_brings_its_instances_back(world):
     world.machines.replies["NODE2", "update"] = FAILED
-    assert world.patch(["NODE2"])["remedy"].endswith("--nodes NODE2")
+    world.patch(["NODE2"])
+    assert world.unfinished() == ["NODE2"]
 
     world.send(api.node.resume("NODE2"))
 
@@ -247,15 +253,13 @@ def test_a_reboot_whose_end_was_not_seen_is_reported_as_started(world):
     assert (row["rebooted"], row["reboot_started"]) == (False, True)
 
 
-def test_the_error_names_the_package_and_the_command_to_continue_has_the_options(world):
+def test_the_error_names_the_package(world):
     output = "Errors were encountered while processing:\n demo\nE: Sub-process /usr/bin/dpkg returned an error code (1)"
     world.machines.replies["NODE2", "update"] = FAILED | {"output": f"Unpacking\n{output}"}
 
     report = world.patch(PatchCommand="apt-get install 'demo'")
 
     assert "while processing: demo E: Sub-process" in report["error"]
-    assert shlex.split(report["remedy"].partition("To continue: ")[2])[-2:] == ["--command", "apt-get install 'demo'"]
-    assert "To continue, repeat the command" in world.patch(PatchCommand="x" * 3_000)["remedy"]
 
 
 def test_the_plan_warns_about_an_enabled_unit_of_a_clustered_server(world):

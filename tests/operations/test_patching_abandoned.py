@@ -27,8 +27,9 @@ def test_report_and_status_name_what_remains_until_it_is_gone():
     stopped = world.send(api.patch.node_state("NODE3"))["withheld"]
     assert len(stopped) == 2
     for text in (report["remedy"], world.problems()["operation-incomplete"]["next_step"]):
-        for words in ("clussvc-patch-*", *stopped, "cluster node resume NODE3", "cluster patch --nodes NODE3,NODE1"):
+        for words in ("clussvc-patch-*", *stopped, "cluster node resume NODE3", "cluster patch continue 1"):
             assert words in text
+    assert world.unfinished() == ["NODE3", "NODE1"]
 
     world.send(api.node.resume("NODE3"))
 

@@ -121,7 +121,8 @@ def test_all_groups_that_fail_their_trial_move_back(groups):
     report = world.patch(["NODE1"], at_point=crash_once)
 
     assert places(world) == {("NODE1", "Online")}
-    assert report["remedy"].endswith("--nodes NODE1")
+    assert report["remedy"].endswith("cluster patch continue 1")
+    assert world.send(api.patch.continuation())["nodes"] == ["NODE1"]
     assert world.patch(["NODE1"])["status"] == "succeeded"
 
 

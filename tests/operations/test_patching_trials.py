@@ -76,7 +76,7 @@ def test_the_last_working_node_of_a_group_is_never_updated(world):
     assert f"APP has failed on {target}" in report["error"]
     assert "exit status 1" in report["error"]
     assert "APP is online on NODE1" in report["remedy"]
-    assert report["remedy"].endswith(f"--nodes {target},NODE1")
+    assert world.unfinished() == [target, "NODE1"]
     assert (world.owner(), report["groups"], world.states()) == ("NODE1", {"APP": "NODE1"}, ["Up"] * 3)
     assert "operation-incomplete" in world.problems()
 

@@ -109,7 +109,7 @@ def test_the_last_replica_in_sync_gets_a_warning(world, in_sync, warns):
 
     planned = world.send(api.operation.preview(START))
 
-    assert [any("cannot fail over" in text for text in planned[key]) for key in ("notes", "risks")] == [warns] * 2
+    assert [any("cannot fail over" in text for text in planned[key]) for key in ("warnings", "risks")] == [warns] * 2
 
 
 def test_the_read_address_moves_before_the_replica_stops():

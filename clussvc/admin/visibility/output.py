@@ -131,7 +131,7 @@ def _patch_result(result: str) -> dict[str, Any]:
     if not report.nodes and not report.output:
         return dict(json.loads(result))
     rows = tuple(replace(row, notes=tuple(map(without_output, row.notes))) for row in report.nodes)
-    return fit_report(replace(report, nodes=rows, output=""), 2 * RESULT_BYTES_MAX)
+    return dict(json.loads(result)) | fit_report(replace(report, nodes=rows, output=""), 2 * RESULT_BYTES_MAX)
 
 
 def outage_without_output(row: OutageRow) -> OutageRow:

@@ -31,6 +31,10 @@ class Step:
 
     A function makes that text from the kind's name and the public arguments.
     """
+    label: str = field(default="", kw_only=True)
+    """What users see, such as "stop the replica". By default it is the function's name with spaces."""
+    on_node: bool = field(default=False, kw_only=True)
+    """It works on one node: its parameter, or else the key ``node`` of its parameter or of the plan's state."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +52,7 @@ class Plan:
     warnings: Sequence[str] = ()
     """Consequences that a front end prints before the start."""
     notes: Sequence[str] = ()
-    """Sentences for a preview."""
+    """Sentences for a preview. Every front end shows them, so they have no layout and name no option."""
     changes: Sequence[Change] = ()
     """The expected changes, for a preview of their impact."""
     details: Mapping[str, Any] = field(default_factory=dict)

@@ -8,18 +8,23 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from clussvc.api.engine import outline
 from clussvc.api.engine.running_job import JOB
 from clussvc.api.engine.stall import last_progress_ms
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
-from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
+from clussvc.model.operations import Failure, Operation, Progress
 from clussvc.model.patching.runs import KINDS as PATCH_KINDS
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import StepRow
 
 ABANDONED: Final = "operation-abandoned"
 TEMPORARY_CHANGE: Final = "temporary_change"
@@ -35,7 +40,7 @@ def abandoned_progress(config: Config, operation: Operation, because: str) -> Pr
         message = f"{operation.progress.error.message} {message}"
     error = Failure(code=ABANDONED, status=Win32.INVALID_STATE, message=message)
     left_behind = " ".join(leftovers_of(config, operation))
-    return replace(operation.progress, state="{}", error=error, left_behind=left_behind, awaited=(), ended=True)
+    return replace(outline.ended(operation.progress), state="{}", error=error, left_behind=left_behind, awaited=())
 
 
 def leftovers_of(config: Config, operation: Operation) -> list[str]:
@@ -58,21 +63,22 @@ def leftovers_of(config: Config, operation: Operation) -> list[str]:
 
 def _steps(operation: Operation) -> Iterator[str]:
     progress = operation.progress
-    reached = operation.steps[: progress.position + 1]
+    reached = outline.step_rows(operation)[: progress.position + 1]
     if progress.error is not None:
-        with_undo = [step for step in reached if step.has_undo]
+        with_undo = [row for row, step in zip(reached, operation.steps, strict=False) if step.has_undo]
         remaining = with_undo[: len(with_undo) - progress.undone]
         if remaining:
             yield f"The rollback of these steps is unfinished: {_names(remaining)}."
         return
-    if progress.position:
-        yield f"These steps are done, and are not rolled back: {_names(reached[: progress.position])}."
+    done = [row for row in reached if row["state"] == "done"]
+    if done:
+        yield f"These steps are done, and are not rolled back: {_names(done)}."
     if progress.position < len(operation.steps):
         yield f"This step may be partly done: {_names(reached[-1:])}."
 
 
-def _names(steps: Sequence[PlannedStep]) -> str:
-    return ", ".join(dict.fromkeys(step.name.replace("_", " ") for step in steps))
+def _names(steps: Sequence[StepRow]) -> str:
+    return abbreviated([*dict.fromkeys(map(outline.title_of, steps))], LISTED_MAX)
 
 
 def _job(operation: Operation) -> str:

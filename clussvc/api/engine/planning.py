@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import functools
 import json
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.engine.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.api.engine.cluster import Connection, Failed
 from clussvc.api.engine.kind import Kind, Plan, Planner
+from clussvc.api.engine.outline import Outline
 from clussvc.api.engine.run import SENTENCE_LENGTH_MAX, STATE_BYTES_MAX
 from clussvc.api.requests import Plain, StartType, encoded, plain
 from clussvc.model.messages import Message
@@ -61,7 +62,7 @@ def new_operation(
                 remedy=remedy(declared.name, json.loads(shown)) if callable(remedy) else remedy,
             )
         )
-    state = json.dumps(plan.state)
+    state = json.dumps({**plan.state, **_outline(kind, plan).as_state()})
     require_size("steps", sum(len(step.name + step.parameter + step.remedy) for step in steps), STEPS_BYTES_MAX)
     require_size("state", len(state), STATE_BYTES_MAX)
     return Operation(
@@ -85,9 +86,11 @@ def preview(
     plan = _plan(planner, kind, arguments)
     redact = redactor_of(declared, arguments).redact_nested
     risks = _risks(plan, declared, arguments)
+    names = [action.__name__ for action, _ in plan.steps]
     return {
         "description": redact(plan.description),
-        "steps": [action.__name__ for action, _ in plan.steps],
+        "steps": names,
+        "step_details": _outline(kind, plan).planned_rows(names),
         "locks": [str(lock) for lock in planner.locks],
         "risks": [risk.text for risk in risks],
         "risk_details": [*map(encoded, risks)],
@@ -96,6 +99,24 @@ def preview(
         "changes": plain(plan.changes),
         "details": redact(plan.details),
     }
+
+
+def _outline(kind: Kind, plan: Plan) -> Outline:
+    labels: dict[str, str] = {}
+    nodes: dict[str, list[int]] = {}
+    for position, (action, parameter) in enumerate(plan.steps):
+        step = kind.steps[action.__name__]
+        if step.label:
+            labels[action.__name__] = step.label
+        node = _node_of(parameter, plan) if step.on_node else ""
+        if node:
+            nodes.setdefault(node, []).append(position)
+    return Outline(labels=labels, nodes=nodes)
+
+
+def _node_of(parameter: Any, plan: Plan) -> str:
+    own = parameter.get("node") if isinstance(parameter, Mapping) else parameter
+    return str(own or plan.state.get("node") or "")
 
 
 def _risks(plan: Plan, declared: StartType[Any], arguments: Plain) -> list[Risk]:

@@ -6,6 +6,7 @@ import json
 from typing import TYPE_CHECKING
 
 from clussvc import api
+from clussvc.api.engine.outline import own_result, step_rows
 from clussvc.api.engine.stall import last_progress_ms
 from clussvc.api.support.roles import Role
 from clussvc.api.support.row_facts import with_row_facts
@@ -44,17 +45,19 @@ def operation_row(operation: Operation) -> OperationRow:
         "status": operation.status.value,
         "ended": operation.ended,
         "steps": [step.name for step in operation.steps],
+        "step_details": step_rows(operation),
         "steps_done": progress.position,
         "failed_step": progress.position if has_failed_step else None,
         "progress": progress.lines[-1] if progress.lines else "",
         "lines": [*progress.lines],
         "line_count": progress.line_count,
         "can_cancel": operation.can_cancel,
+        "awaited": [] if operation.can_cancel else sorted({*progress.awaited} - {*operation.given_up}),
         "cancelled_by": operation.cancelled_by,
         "started_ms": operation.started_ms,
         "ended_ms": operation.ended_ms,
         "version": operation.version,
-        "result": json.loads(progress.result),
+        "result": own_result(progress),
         "error": {"code": error.code, "status": error.status, "message": error.message} if error else None,
         "left_behind": progress.left_behind,
         "last_progress_ms": 0 if operation.ended else last_progress_ms(operation) or 0,

@@ -10,6 +10,7 @@ from typing import Any, Final, Protocol, cast
 from clussvc import api
 from clussvc.api.engine.arguments import require_size
 from clussvc.api.engine.cluster import Cancelled, Cluster, Connection, Outcome, WaitState
+from clussvc.api.engine.outline import outline_of
 from clussvc.api.requests import Change, Plain, Query, R
 from clussvc.model.facts.fact import masked_fact
 from clussvc.model.facts.resources.reports import with_result
@@ -132,6 +133,18 @@ class Run(Cluster):
         if progress.lines[-1:] != (sentence,):
             lines = (*progress.lines, sentence)[-LINES_KEPT:]
             self._driver.commit(replace(progress, lines=lines, line_count=progress.line_count + 1))
+
+    def skip(self, reason: str) -> None:
+        """Record that the current step has nothing to do, so that users do not see it as done.
+
+        ``reason`` is a short sentence that quotes no program. Do not call this for work that an interrupted attempt
+        of the same step has done.
+        """
+        progress = self.current().progress
+        before = outline_of(progress)
+        after = before.with_skipped(progress.position, reason)
+        if progress.error is None and after != before:
+            self.save(**after.as_state())
 
     def waits_for(self, nodes: Collection[str], limit_s: float) -> bool:
         """Report a wait for any of these unreachable nodes. Return False if a cancellation has ended that wait."""

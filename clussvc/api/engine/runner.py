@@ -10,6 +10,7 @@ from dataclasses import replace
 from enum import Enum, auto, unique
 from typing import Final, NamedTuple, assert_never
 
+from clussvc.api.engine import outline
 from clussvc.api.engine.arguments import redactor_of, unpack
 from clussvc.api.engine.cluster import Aborted, Cancelled, Failed
 from clussvc.api.engine.kind import Kind
@@ -76,7 +77,7 @@ def progress_after(operation: Operation, phase: Phase, failure: Failure | None) 
             return replace(progress, left_behind=f"The rollback did not finish: {failure.message}")
         case Phase.CLEAN_UP:
             left_behind = f"{progress.left_behind} {failure.message}".strip() if failure else progress.left_behind
-            return replace(progress, left_behind=left_behind, ended=True)
+            return outline.ended(replace(progress, left_behind=left_behind))
         case _:
             assert_never(phase)
 

@@ -16,12 +16,31 @@ class OperationError(TypedDict):
     message: str
 
 
+StepState = Literal["pending", "running", "done", "skipped", "undone", "failed", "cancelled", "not-run"]
+
+
+class PlannedStepRow(TypedDict):
+    """One step of a plan. ``node`` is empty unless the step works on one node."""
+
+    label: str
+    node: str
+
+
+class StepRow(PlannedStepRow):
+    """One step of an operation. ``reason`` is why a skipped step had nothing to do."""
+
+    state: StepState
+    reason: str
+
+
 class OperationRow(TypedDict):
     """One operation. ``number`` is 0 if the client ran it, as it does for an older cluster.
 
     ``required_role`` may start and cancel it, and ``groups`` are the groups among its locks.
     ``last_progress_ms`` is the time of its last step or new message, or 0 if it has ended or that is unknown.
     ``failed_step`` is the index in ``steps`` of the one that failed, also after a rollback.
+    ``steps_done`` counts the steps that are over, including those that ``step_details`` shows as skipped.
+    ``awaited`` are the nodes for which a rollback is waiting. Another cancellation ends that wait.
     """
 
     number: int
@@ -37,12 +56,14 @@ class OperationRow(TypedDict):
     status: Literal["running", "rolling-back", "succeeded", "cancelled", "rolled-back", "failed"]
     ended: bool
     steps: list[str]
+    step_details: NotRequired[list[StepRow]]
     steps_done: int
     failed_step: int | None
     progress: str
     lines: list[str]
     line_count: int
     can_cancel: bool
+    awaited: NotRequired[list[str]]
     cancelled_by: str
     started_ms: int
     ended_ms: int
@@ -59,6 +80,7 @@ class OperationPreview(TypedDict):
 
     description: str
     steps: list[str]
+    step_details: NotRequired[list[PlannedStepRow]]
     locks: list[str]
     risks: list[str]
     risk_details: NotRequired[list[Encoded[Risk]]]

@@ -66,9 +66,20 @@ class PatchWindow(TypedDict):
     end: str
 
 
+class PatchContinuation(TypedDict):
+    """What is left of a cancelled or failed run: the nodes that neither it nor a later run has finished.
+
+    ``settings`` are its overrides, or null if they were not kept, because they are too long or hold a secret.
+    """
+
+    operation: int
+    nodes: list[str]
+    settings: dict[str, str] | None
+
+
 class PatchStatus(TypedDict):
     """The settings with their defaults, the schedule's next window, and the latest run. ``due_window`` has opened and
-    has not had its run, and ``obstacle`` is why.
+    has not had its run, and ``obstacle`` is why. ``continuation`` is the latest run that can be continued.
     """
 
     settings: dict[str, str]
@@ -76,6 +87,7 @@ class PatchStatus(TypedDict):
     due_window: PatchWindow | None
     obstacle: str
     last_run: PatchReport | None
+    continuation: NotRequired[PatchContinuation | None]
 
 
 class PatchHost(TypedDict, total=False):
@@ -92,6 +104,7 @@ class PatchHost(TypedDict, total=False):
     reboot_reason: str
     enabled_units: list[str]
     upgrade_unfinished: bool
+    update_command: str
 
 
 class PlannedNode(TypedDict):
@@ -122,6 +135,14 @@ class PatchLimits(TypedDict):
     health_timeout_s: int
 
 
+class PatchCommand(TypedDict):
+    """A command that a run executes as root on these nodes."""
+
+    purpose: Literal["before", "update", "after"]
+    command: str
+    nodes: list[str]
+
+
 class PatchOutlook(TypedDict):
     """The nodes in their order, and the node on which each group that moves would end up.
 
@@ -134,6 +155,7 @@ class PatchOutlook(TypedDict):
     task_warnings: list[str]
     open_turns: list[PatchOpenTurn]
     nodes: list[PlannedNode]
+    commands: list[PatchCommand]
     groups: dict[str, str]
 
 

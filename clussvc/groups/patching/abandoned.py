@@ -62,7 +62,4 @@ def _how_to_continue(run: Operation, report: StoredReport) -> str:
     left = [row.node for row in report.nodes if not row.outcome.is_done]
     if report.nodes and not left:
         return "All nodes are patched, but the moved groups may not have been checked."
-    arguments = json.loads(run.arguments)
-    # The record no longer has the whole text of the options.
-    has_options = any(arguments.get(name) for name in ("settings", "force", "nodes"))
-    return sentences.how_to_continue(None if has_options else [], left)
+    return sentences.how_to_continue(run.number, needs_force=bool(json.loads(run.arguments).get("force")))

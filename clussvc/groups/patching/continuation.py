@@ -1,14 +1,42 @@
-"""The turns that earlier runs have left open, and that the next run continues."""
+"""What earlier runs have left for a later one: their unfinished nodes, and the turns that are still open."""
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 from clussvc.groups.patching.moves import is_left_over
 from clussvc.model.config import Config
 from clussvc.model.objects.nodes import Node
+from clussvc.model.operations import Operation
 from clussvc.model.patching.runs import patch_runs
 from clussvc.model.patching.stored_report import OpenTurn, Outcome, read_report
+
+
+def unfinished_nodes(config: Config, run: Operation) -> list[str]:
+    """Return the nodes that a cancelled or failed run has not finished, and that no later run has finished either."""
+    error = run.progress.error
+    if not run.ended or error is None or error.code == "window-missed":
+        return []
+    planned = [row.node for row in read_report(run.progress.result).nodes] or _requested_nodes(config, run)
+    finished: set[str] = set()
+    for other in patch_runs(config):
+        if other.number >= run.number:
+            finished |= _finished_nodes(other)
+    return [name for name in planned if name not in finished and config.node_named(name) is not None]
+
+
+def _requested_nodes(config: Config, run: Operation) -> list[str]:
+    """Return the nodes of a run that has ended before it wrote a report."""
+    named = json.loads(run.arguments).get("nodes")
+    nodes = map(config.node_named, named) if isinstance(named, list) else config.nodes.values()
+    return [node.name for node in nodes if node is not None]
+
+
+def _finished_nodes(run: Operation) -> set[str]:
+    """Return the nodes that a run has patched, except those on which a group has failed afterwards."""
+    report = read_report(run.progress.result)
+    return {row.node for row in report.nodes if row.outcome.is_done} - {node for _, node in report.failed}
 
 
 def open_turn(config: Config, node: Node) -> OpenTurn | None:

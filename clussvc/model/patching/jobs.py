@@ -75,6 +75,8 @@ class HostFacts:
     reboot_reason: str = ""
     enabled_units: tuple[str, ...] = ()
     upgrade_unfinished: bool = False
+    update_command: str = ""
+    """How the package manager would be run, if the pending updates were asked for."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,8 +10,6 @@ from clussvc.model.user_input.phrases import abbreviated
 
 ITEMS_MAX: Final = 10
 LIST_LENGTH_MAX: Final = 300
-LINE_LENGTH_MAX: Final = 600
-"""A longer command to continue with is not shown."""
 
 
 def listed(names: Sequence[str]) -> str:
@@ -36,18 +34,10 @@ def stays_paused(node: str, stopped: Sequence[str]) -> str:
     return f"{state}. To return it to service as it is: {command('node', 'resume', node)}."
 
 
-def how_to_continue(options: Sequence[str] | None, nodes: Sequence[str]) -> str:
-    """Give the command that patches these nodes, or all. ``options`` is None if they must not be shown."""
-    selection = ["--nodes", ",".join(nodes)] if nodes else []
-    if options is not None:
-        line = command("patch", *options, *selection)
-        if len(line) <= LINE_LENGTH_MAX and line.isprintable():
-            return f"To continue: {line}"
-    if not nodes:
-        return "To continue, repeat the command."
-    if len(selection[1]) > LINE_LENGTH_MAX:
-        return f"To continue, repeat the command with --nodes for {listed(nodes)}; see 'cluster patch report'."
-    return f"To continue, repeat the command with {' '.join(selection)}."
+def how_to_continue(number: int, *, needs_force: bool) -> str:
+    """Give the command that patches the nodes which a run has left unfinished."""
+    options = ["--force"] if needs_force else []
+    return f"To continue: {command('patch', 'continue', str(number), *options)}"
 
 
 def _fitting(texts: Sequence[str], length_max: int) -> int:

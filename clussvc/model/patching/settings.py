@@ -83,11 +83,6 @@ def _default_of(setting: Setting) -> str:
     return str(setting.default or "")
 
 
-def option_of(name: str) -> str:
-    """Return the option for a setting of a run, such as ``--reboot-timeout``."""
-    return f"--{_RUN_SETTINGS[name].option}"
-
-
 def shown_settings(config: Config) -> dict[str, str]:
     """Return the stored settings or their defaults. A timeout that was given as a plain number gets its unit."""
     shown = {}

@@ -224,5 +224,5 @@ def _make_room(result: dict[str, Any], bytes_max: int) -> None:
         elif result["failed"]:
             result["failed"].pop()
         else:
-            result["remedy"] = "To continue, repeat the command."
+            result["remedy"] = "To continue: cluster patch continue"
             return

@@ -57,6 +57,7 @@ def plan_of(session: Session, start: Start) -> OperationPreview:
     from clussvc.admin.operations import client
 
     planned = client.preview(session.client, start)
+    session.operation_planned(planned)
     if not planned["details"].get("problems"):
         session.accept_risks(client.risks_of(planned))
     return planned
@@ -102,7 +103,8 @@ def _preview(session: Session, planned: OperationPreview) -> Screen:
     for note in (*planned["notes"], *planned["warnings"]):
         session.note(note)
     session.change_many([Change(*change) for change in planned["changes"]])
-    lines = [f"The {planned['description']} would have these steps: {', '.join(map(step_name, planned['steps']))}."]
+    lines = [f"The {planned['description']} would have these steps:"]
+    lines += [f"  {number}. {title}" for number, title in enumerate(step_titles(planned), 1)]
     text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
     return Screen(text=text, data={**planned, **planned["details"], "done": text})
 
@@ -143,5 +145,10 @@ def _require_no_error(row: OperationRow) -> None:
     raise CommandFailed(error["status"], with_result(error["message"], row["left_behind"]), error["code"])
 
 
-def step_name(step: str) -> str:
-    return " ".join("WAL" if word == "wal" else word for word in step.split("_"))
+def step_titles(operation: OperationPreview | OperationRow) -> list[str]:
+    """Return the label of each step with its node. A node of the previous release sends only the steps' names."""
+    from clussvc.api.engine.outline import default_label, title_of
+
+    if "step_details" in operation:
+        return [*map(title_of, operation["step_details"])]
+    return [*map(default_label, operation["steps"])]

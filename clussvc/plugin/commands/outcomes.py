@@ -38,4 +38,4 @@ def single(lines: Sequence[R]) -> R:
 
 def done(text: str, data: object = None) -> Screen:
     """Return a screen that only confirms what was done."""
-    return Screen(text=text, data=data if data is not None else {"done": text})
+    return Screen(text=text, data=data if data is not None else {"done": text}, is_prose=True)

@@ -23,6 +23,7 @@ from clussvc.plugin.commands.output import impact
 
 if TYPE_CHECKING:
     from clussvc.admin.packages.discovery import Packages
+    from clussvc.api.results.operations import OperationPreview
 
 STATUS_PENDING = Win32.IO_PENDING
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
@@ -282,6 +283,12 @@ class Session:
     def relay_output(self, stdout: str, stderr: str) -> bool:
         """Show the output of a user's program at once. Return False if it belongs into the screen instead."""
         return False
+
+    def operation_planned(self, planned: OperationPreview) -> None:
+        """Take note of the plan that the command has queried. The web console shows it in its dialog."""
+
+    def operation_is_cancelled(self, number: int) -> None:
+        """Take note of an accepted cancellation. The web console ends the command, and follows the rollback itself."""
 
     def operation_runs(self, number: int) -> None:
         """Announce that the command is about to wait for the operation it has started. The web console ends it here."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
@@ -41,6 +42,8 @@ from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.patching import (
+        PatchCommand,
+        PatchContinuation,
         PatchDifference,
         PatchFailure,
         PatchHost,
@@ -79,13 +82,41 @@ class PatchHandler(Handler):
             "due_window": window_row(config, due_window(config, now_ms)),
             "obstacle": window_obstacle(config, now_ms),
             "last_run": self._report(runs[-1]) if runs else None,
+            "continuation": self._latest_continuation(),
         }
+
+    @answers(api.patch.continuation)
+    def continuation(self, number: int | None = None) -> PatchContinuation:
+        left = self._latest_continuation() if number is None else self._continuation(self._run(number))
+        if left is not None:
+            return left
+        if any(not run.ended for run in patch_runs(self.config)):
+            message = "A patch run is still running. Follow it with 'cluster patch wait'."
+            raise Refused(Report.of("operation-conflict", Win32.BUSY, message))
+        template = "{subject} left no node unfinished. Start a new run with 'cluster patch'."
+        subject = "The earlier patch runs have" if number is None else f"Patch run {number} has"
+        raise Refused(Report.of("operation-ended", Win32.INVALID_STATE, template, subject=subject))
+
+    def _latest_continuation(self) -> PatchContinuation | None:
+        return next(filter(None, map(self._continuation, reversed(patch_runs(self.config)))), None)
+
+    def _continuation(self, run: Operation) -> PatchContinuation | None:
+        is_patching = any(not other.ended for other in patch_runs(self.config))
+        nodes = [] if is_patching else continuation.unfinished_nodes(self.config, run)
+        if not nodes:
+            return None
+        settings = json.loads(run.arguments).get("settings", {})
+        is_whole = isinstance(settings, dict) and self.access.redactor().redact_nested(settings) == settings
+        return {"operation": run.number, "nodes": nodes, "settings": settings if is_whole else None}
 
     @answers(api.patch.report)
     def report(self, number: int | None = None) -> PatchReport:
+        return self._report(self._run(number))
+
+    def _run(self, number: int | None) -> Operation:
         runs = [run for run in patch_runs(self.config) if number in (None, run.number)]
         if runs:
-            return self._report(runs[-1])
+            return runs[-1]
         if number is None:
             raise Refused(Report.of("operation-not-found", Win32.NOT_FOUND, "The nodes have not been patched yet."))
         template = "Operation {number} is not a patch run that is still kept. See 'cluster operation list'."
@@ -127,6 +158,7 @@ class PatchHandler(Handler):
             "failed_before": failed_before(config),
             "open_turns": [encoded(turn) for turn in turns if turn is not None],
             "nodes": rows,
+            "commands": self.access.redactor().redact_nested(_commands(chosen, rows)) if details else [],
             "groups": groups,
         }
 
@@ -282,6 +314,20 @@ def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode
         return {}
     moved = {move["group"] for row in rows for move in row["moves"]}
     return {group: node for group, node in _owners(resumed).items() if group in moved}
+
+
+def _commands(settings: PatchSettings, rows: Sequence[PlannedNode]) -> list[PatchCommand]:
+    """Return the hooks and the update commands in their order. Nodes can have different package managers."""
+    nodes = [row["node"] for row in rows]
+    nodes_by_update: dict[str, list[str]] = {}
+    for row in rows:
+        update = settings.command or row["host"].get("update_command") or row["host"].get("manager", "")
+        nodes_by_update.setdefault(update, []).append(row["node"])
+    commands: list[PatchCommand] = [{"purpose": "before", "command": settings.before, "nodes": nodes}]
+    for update, updated in nodes_by_update.items():
+        commands.append({"purpose": "update", "command": update, "nodes": updated})
+    commands.append({"purpose": "after", "command": settings.after, "nodes": nodes})
+    return [entry for entry in commands if entry["command"]]
 
 
 def _server_units(call_hook: CallHook, config: Config, nodes: Sequence[Node]) -> list[str]:

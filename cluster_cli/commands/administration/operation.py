@@ -13,7 +13,7 @@ from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import SECONDS, Number
-from clussvc.plugin.commands.operations import outcome_of, step_name
+from clussvc.plugin.commands.operations import outcome_of, step_titles
 from clussvc.plugin.commands.output import layout
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session
@@ -58,7 +58,6 @@ def show(session: Session, number: int) -> Screen:
 
 
 def _details(session: Session, row: OperationRow) -> Screen:
-    remaining = [step_name(step) for step in row["steps"][row["steps_done"] :]]
     progress_ms = row["last_progress_ms"]
     facts = [
         ("Operation", f"{row['number']}: {row['description']}"),
@@ -67,16 +66,25 @@ def _details(session: Session, row: OperationRow) -> Screen:
         ("Reason", row["reason"]),
         ("Ended", f"{render.utc(row['ended_ms'])} UTC" if row["ended"] else ""),
         ("Last change", f"{render.utc(progress_ms)} UTC" if progress_ms else ""),
-        ("Steps", f"{_steps(row)} done"),
-        ("Stopped at" if row["error"] else "Current step", "".join(remaining[:1])),
-        ("Next steps", "" if row["error"] else ", ".join(remaining[1:])),
+        ("Steps", _steps(row)),
+        ("Stopped at" if row["error"] else "Current step", "".join(step_titles(row)[row["steps_done"] :][:1])),
         ("Locks", [] if row["ended"] else row["locks"]),
         ("Cancelled by", row["cancelled_by"]),
         ("Error", row["error"] and row["error"]["message"]),
         ("Remedy", row["left_behind"]),
     ]
     progress = ["", "Progress:", *(f"  {layout.cell(line)}" for line in row["lines"])] if row["lines"] else []
-    return Screen(text="\n".join([*layout.facts(facts, session.paint), *progress]), data=row)
+    return Screen(
+        text="\n".join([*layout.facts(facts, session.paint), *_step_table(session, row), *progress]), data=row
+    )
+
+
+def _step_table(session: Session, row: OperationRow) -> list[str]:
+    cells = [
+        (step["label"], step["node"] or "-", step["state"].replace("-", " "), step["reason"])
+        for step in row.get("step_details", ())
+    ]
+    return ["", *layout.table(("STEP", "NODE", "STATE", "REASON"), cells, session.paint)] if cells else []
 
 
 @query("operation wait")
@@ -95,7 +103,8 @@ def wait(session: Session, number: int, timeout_s: int | None) -> Screen:
 def cancel(session: Session, number: int) -> Screen:
     """Roll a running operation back, and wait for that.
 
-    For one that has ended, this dismisses the problem about what it has left behind.
+    A second cancellation ends the rollback's wait for a node. For an operation that has ended, this dismisses the
+    problem about what it has left behind.
     """
     row = session.call(api.operation.show(number))
     way_out = f"If it is stuck, see: cluster operation abandon {number} --dry-run"
@@ -108,6 +117,7 @@ def cancel(session: Session, number: int) -> Screen:
         raise CommandFailed(report.status, f"{report.message} {way_out}", report.code) from refused
     if row["ended"]:
         return Screen(text=f"Operation {number} is no longer reported as a problem.", data=row)
+    session.operation_is_cancelled(number)
     row = session.call(api.operation.wait(number, 1_000, row["version"]))
     row = client.follow(session.client, row, limit_s=session.limit_s(), show=lambda _: None)
     if not row["ended"]:

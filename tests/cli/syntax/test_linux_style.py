@@ -257,6 +257,8 @@ NEED_MORE = {
     "patch --nodes A,B --reboot never --command c": "patch /run /nodes:A,B /reboot:never /command:c",
     "patch report 7": "patch 7 /report",
     "patch wait": "patch /wait",
+    "patch cancel": "patch /cancel",
+    "patch continue 7 --nodes A": "patch 7 /continue /nodes:A",
     "patch show": "patch /show",
     "patch set --lock-timeout 1min": "patch /set /locktimeout:1min",
     "patch schedule Sun 02:00 --time-zone UTC": "patch Sun 02:00 /schedule /timezone:UTC",

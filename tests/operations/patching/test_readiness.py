@@ -1,4 +1,4 @@
-"""A patched node must pass the readiness checks that it passed before."""
+"""A patched node must pass the preflight checks that it passed before."""
 
 import pytest
 
@@ -58,7 +58,7 @@ def test_the_post_update_hook_may_make_the_node_ready(world):
 
 def test_a_mount_may_return_late(world):
     def mount(driver, is_before):
-        if "readiness checks" in "".join(world.access.config().operations[-1].progress.lines):
+        if "preflight checks" in "".join(world.access.config().operations[-1].progress.lines):
             world.machines.unready.clear()
 
     assert world.finish(world.send(api.patch.run(["NODE2"]))["number"], mount)["status"] == "succeeded"

@@ -107,7 +107,7 @@ class Coordinator:
         error = self.record().progress.error
         return {
             "error": error and error.code,
-            "remedy": report["remedy"],
+            "remedy": report["remedy"].partition("To continue: ")[:2],  # Each release advises its own command.
             "rows": [[row[key] for key in ("outcome", "packages", "rebooted", "notes")] for row in report["nodes"]],
             "nodes": self.world.states(),
             "groups": [[row["node"], row["state"]] for row in self.world.send(api.group.status())],

@@ -29,6 +29,8 @@ class DescribedStep:
     has_undo: bool
     point_of_no_return: str | None
     """None if a function makes the text."""
+    label: str
+    on_node: bool
 
 
 class _Forwarder:
@@ -60,7 +62,8 @@ class _Forwarder:
 
         do.__name__ = step.name
         undo = functools.partial(self._perform, "undo", step.name) if step.has_undo else None
-        return Step(do, undo, remedy if step.point_of_no_return is None else step.point_of_no_return)
+        point_of_no_return = remedy if step.point_of_no_return is None else step.point_of_no_return
+        return Step(do, undo, point_of_no_return, label=step.label, on_node=step.on_node)
 
     def _plan(self, planner: Planner, /, **arguments: Any) -> Plan:
         callbacks = Callbacks(requests=remote.connection_requests(planner), lookups={"lock": planner.lock})
@@ -100,7 +103,12 @@ def describe_kind(_parent: Parent, name: str) -> tuple[list[DescribedStep], bool
     steps = []
     for step_name, step in kind.steps.items():
         text = None if callable(step.point_of_no_return) else step.point_of_no_return
-        steps.append(DescribedStep(name=step_name, has_undo=step.undo is not None, point_of_no_return=text))
+        has_undo = step.undo is not None
+        steps.append(
+            DescribedStep(
+                name=step_name, has_undo=has_undo, point_of_no_return=text, label=step.label, on_node=step.on_node
+            )
+        )
     return steps, kind.clean_up is not None
 
 

@@ -96,6 +96,8 @@ def move_instances(run: Run, moves: Mapping[str, str]) -> None:
     if moves:
         run.change_once("moved", [api.group.move(name, node) for name, node in moves.items()])
         _await(run, "group move", [*moves], "Nothing was started; repeat the command.")
+    else:
+        run.skip("All instances are on the right nodes.")
 
 
 def start_groups(run: Run, _: None) -> None:

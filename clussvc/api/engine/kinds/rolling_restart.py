@@ -259,7 +259,11 @@ def _limit_s(run: Run) -> float | None:
     return limit_s
 
 
-_STEPS: Final = (Step(restart_alone), Step(restart_together), Step(restart_instance))
+_STEPS: Final = (
+    Step(restart_alone, label="restart"),
+    Step(restart_together, label="restart all instances together"),
+    Step(restart_instance, on_node=True),
+)
 KINDS: Final = (
     Kind(api.group.rolling_restart, plan_group, _STEPS, release),
     Kind(api.resource.rolling_restart, plan_resource, _STEPS, release),

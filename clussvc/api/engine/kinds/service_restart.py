@@ -188,4 +188,14 @@ def _lease_setting(before: Mapping[str, Any], lease_ms: int) -> dict[str, Any] |
     return {"name": "TimingProfile", "during": profile, "before": before["profile"]}
 
 
-KINDS: Final = (Kind(api.node.restart_service, plan, [Step(lengthen_lease), Step(restart_service)], restore_lease),)
+KINDS: Final = (
+    Kind(
+        api.node.restart_service,
+        plan,
+        [
+            Step(lengthen_lease, label="prepare the restart", on_node=True),
+            Step(restart_service, label="restart the cluster service", on_node=True),
+        ],
+        restore_lease,
+    ),
+)

@@ -62,6 +62,7 @@ def complete_backup(run: Run, group: str) -> None:
 def delete_old_backups(run: Run, group: str) -> None:
     """Apply the retention, unless a restore test is reading. A failure is recorded, but the backup stands."""
     if is_being_tested(run, group):
+        run.skip("A restore test is reading the backups.")
         return
     try:
         common.run_job(run, group, "expire", backup_id=Capture(run, group, REGULAR).attempt.backup_id)
@@ -74,6 +75,8 @@ def await_programs(run: Run, group: str) -> None:
     """Wait until the application serves again."""
     if group in programs.STOPS.load(run).stopped_programs:
         programs.await_started(run, group)
+    else:
+        run.skip("No program was stopped.")
 
 
 def clean_up(run: Run) -> None:

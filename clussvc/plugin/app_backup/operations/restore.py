@@ -169,7 +169,7 @@ def mixed_data_advice(group: str, backup_id: str) -> str:
 
 _STEPS: Final = (
     Step(stop_programs),
-    Step(back_up_present),
+    Step(back_up_present, label="back up the present data"),
     Step(read_backup),
     Step(replace_data, return_to_present),
     Step(start_programs, point_of_no_return="The data are restored. See the programs' logs, and start the group."),

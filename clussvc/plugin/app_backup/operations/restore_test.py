@@ -11,9 +11,9 @@ from clussvc.api.engine.jobs import JobFailed
 from clussvc.api.engine.kind import Kind, Plan, Planner, Step
 from clussvc.api.engine.run import Run
 from clussvc.api.engine.running_job import JOB
-from clussvc.model.resources.data.restore_tests import Result
+from clussvc.model.resources.data.restore_tests import Result, time_text
 from clussvc.plugin.app_backup import requests
-from clussvc.plugin.app_backup.operations import common
+from clussvc.plugin.app_backup.operations import common, restoring
 from clussvc.plugin.app_backup.settings import TESTS
 from clussvc.plugin.replica_admin.operations.replica_set import failure
 
@@ -34,12 +34,26 @@ def plan(cluster: Planner, group: str) -> Plan:
     name = application.group
     if is_being_tested(cluster, name):
         raise failure(f"A restore test of {name} is still running. Wait for it or cancel it.", "operation-conflict")
+    node = common.owner_of(application)
+    # A start leaves the search for the backup to its step, so that a scheduled test gets its record.
+    notes = [_chosen_backup(cluster, name)] if cluster.is_preview else []
     return Plan(
         description=_description(name),
         steps=[(restore_to_scratch, name)],
         state={"group": name},
-        notes=[f"The test would run on {common.owner_of(application)}."],
+        notes=[*notes, f"The test runs on {node}. The application and its backups are not changed."],
     )
+
+
+def _chosen_backup(cluster: Planner, group: str) -> str:
+    """Describe the backup that the test would restore. Fail if there is none."""
+    try:
+        newest = restoring.find_backup(cluster, group, None)
+    except Failed as failed:
+        if failed.code == "no-backups":
+            raise
+        return f"The backups cannot be listed, so the test will probably fail. {failed.message}"
+    return f"The test restores backup {newest.id}, taken at {time_text(newest.taken_s)}."
 
 
 def restore_to_scratch(run: Run, group: str) -> None:
@@ -67,4 +81,11 @@ def clean_up(run: Run) -> None:
             common.run_job(run, run.state["group"], "discard_test")
 
 
-KINDS: Final = (Kind(requests.test_restore, plan, [Step(restore_to_scratch)], clean_up),)
+KINDS: Final = (
+    Kind(
+        requests.test_restore,
+        plan,
+        [Step(restore_to_scratch, label="restore the newest backup into a scratch directory")],
+        clean_up,
+    ),
+)

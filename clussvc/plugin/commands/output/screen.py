@@ -21,6 +21,8 @@ class Screen:
     """Why the command did not succeed, although it has output."""
     exit_code: int | None = None
     """The exit status of a user's program, which the Linux style passes on."""
+    is_prose: bool = False
+    """Each line of the text is a sentence, which a front end without a terminal can show too."""
 
 
 KIND_NAMES: Final[Mapping[str, str]] = {

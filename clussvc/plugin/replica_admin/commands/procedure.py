@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 CHECK_TIMEOUT_S: Final = 3_600.0
 """A preview runs jobs, such as ``pg_upgrade --check``."""
+_LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
 
 
 def perform(
@@ -49,7 +50,22 @@ def perform(
 
 def _report(planned: OperationPreview) -> Screen:
     details = planned["details"]
-    return Screen(text=printable("\n".join(planned["notes"])), data=details, status=int(bool(details.get("problems"))))
+    lines = [*planned["notes"]]
+    if "problems" in details:
+        lines += ["", *_findings(details)]
+    else:
+        lines += [f"Warning: {risk}" for risk in planned["risks"] if risk not in planned["notes"]]
+        lines.append("Nothing was changed.")
+    return Screen(text=printable("\n".join(lines)), data=details, status=int(bool(details.get("problems"))))
+
+
+def _findings(details: Mapping[str, Any]) -> list[str]:
+    """Describe the result of a check; see :class:`..operations.reports.Findings`."""
+    lines = [f"{label}: {sentence}" for kind, label in _LABELS.items() for sentence in details.get(kind, ())]
+    verdict = "passed, but the warnings need --force" if details.get("risks") else "passed"
+    if details["problems"]:
+        verdict = "failed"
+    return [*lines, f"The check {verdict}. Nothing was changed."]
 
 
 def _outcome(row: OperationRow) -> Screen:

@@ -40,8 +40,7 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
         steps=[(move_readers, None), (stop_replica, None), (set_data_aside, None), (copy_data, None)],
         state={"group": replicas.group, "node": node, "instance": instance},
         risks=[effect, *warnings],
-        warnings=[f"Warning: {warning}" for warning in warnings],
-        notes=[effect, *(f"Warning: {warning}" for warning in warnings)],
+        warnings=warnings,
         details={"group": replicas.group, "node": node},
     )
 
@@ -61,6 +60,8 @@ def move_readers(run: Run, _: None) -> None:
     """Move the groups that would fail without the replica. One that cannot move does not prevent the repair."""
     moved = run.state.get("moved", [])
     users = [user for row in run.call(api.group.restart_steps(run.state["instance"])) for user in row["move_first"]]
+    if not moved and set(users) <= {run.state["group"]}:
+        run.skip("No group depends on this replica.")
     for user in users:
         if user == run.state["group"] or user in moved:
             continue
@@ -139,5 +140,10 @@ def start_replica(run: Run) -> None:
         run.change(api.group.online(run.state["instance"]))
 
 
-_STEPS: Final = (Step(move_readers), Step(stop_replica), Step(set_data_aside), Step(copy_data))
+_STEPS: Final = (
+    Step(move_readers, label="move the replica's readers", on_node=True),
+    Step(stop_replica, on_node=True),
+    Step(set_data_aside, on_node=True),
+    Step(copy_data, on_node=True),
+)
 KINDS: Final = (Kind(requests.rebuild, plan, _STEPS, start_replica),)

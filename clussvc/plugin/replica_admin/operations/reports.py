@@ -20,14 +20,14 @@ from clussvc.api.requests import StartType
 from clussvc.model.win32 import Win32
 from clussvc.plugin.replica_admin.operations.replica_set import failure
 
-_LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
+_KINDS: Final = ("problems", "risks", "notes")
 
 
 class Findings:
     """The result of a check. Problems rule out the operation, risks need --force, and notes only inform."""
 
     def __init__(self) -> None:
-        self._nodes: dict[str, dict[str, list[str]]] = {kind: {} for kind in _LABELS}
+        self._nodes: dict[str, dict[str, list[str]]] = {kind: {} for kind in _KINDS}
 
     def add(self, node: str, lists: Mapping[str, Any]) -> None:
         """Add the lists ``problems``, ``risks`` and ``notes`` of a node."""
@@ -54,16 +54,11 @@ class Findings:
 
     def report(self, plan: Plan) -> Plan:
         """Return the plan with the findings added to its preview."""
-        sentences = {kind: self.sentences(kind) for kind in _LABELS}
-        lines = [f"{label}: {sentence}" for kind, label in _LABELS.items() for sentence in sentences[kind]]
-        verdict = "passed, but the warnings need --force" if sentences["risks"] else "passed"
-        if sentences["problems"]:
-            verdict = "failed"
+        sentences = {kind: self.sentences(kind) for kind in _KINDS}
         return replace(
             plan,
             risks=sentences["risks"],
             warnings=sentences["risks"] + sentences["notes"],
-            notes=[*plan.notes, "", *lines, f"The check {verdict}. Nothing was changed."],
             details={**plan.details, **sentences},
         )
 
@@ -112,6 +107,6 @@ def announced(
         state=state,
         risks=effects if is_risky else (),
         warnings=effects,
-        notes=[*effects, "Nothing was changed."],
+        notes=effects,
         details={**data, "effects": effects},
     )

@@ -49,14 +49,31 @@ def plan(cluster: Planner, group: str, node: str | None = None) -> Plan:
     if node and not replicas.node(node)["up"]:
         raise failure(f"{node} is down. Choose another node.", "bad-argument")
     nodes = [replicas.node(node)["name"]] if node else _candidates(replicas)
-    effect = f"run on {nodes[0]}" if nodes else "be skipped, because no standby is running"
+    if cluster.is_preview:
+        _require_testable(replicas, nodes)
+    notes = ["The newest backup is restored into a scratch directory. The database and its backups are not changed."]
+    if nodes[1:]:
+        notes.append(f"The test runs on {nodes[0]}. Each further node is tried only if the one before cannot run it.")
     return Plan(
         description=description,
         steps=[(query_primary, None), *((restore_on, name) for name in nodes), (record_result, None)],
         state={"group": replicas.group, "term": replicas.term, "results": []},
-        notes=[f"The {description} would {effect}."],
+        notes=notes,
         details={"group": replicas.group, "nodes": nodes},
     )
+
+
+def _require_testable(replicas: ReplicaSet, nodes: list[str]) -> None:
+    """Fail if the test cannot pass. A start leaves that to the steps, so that a scheduled test gets its record."""
+    try:
+        replicas.data_job(replicas.primary_node, "inspect_archived")
+    except Failed as failed:
+        if failed.code == "no-backups":
+            raise
+    if not nodes:
+        raise failure(
+            f"No standby of {replicas.group} is running. Start one, or choose a node.", "restore-test-skipped"
+        )
 
 
 def _candidates(replicas: ReplicaSet) -> list[str]:
@@ -84,8 +101,20 @@ def query_primary(run: Run, _: None) -> None:
 def restore_on(run: Run, node: str) -> None:
     """Run the test on a node, unless an earlier one has reached a verdict."""
     results = run.state["results"]
-    if "archived" not in run.state or any(one["outcome"] != "skipped" or one["node"] == node for one in results):
+    if "archived" not in run.state:
+        run.skip("The primary did not report its archive position.")
         return
+    if any(one["outcome"] != "skipped" and one["node"] != node for one in results):
+        run.skip("Another node has run the test.")
+        return
+    if not any(one["node"] == node for one in results):
+        _test_on(run, node)
+    if run.state["results"][-1]["outcome"] == "skipped":
+        run.skip("The test could not run there.")
+
+
+def _test_on(run: Run, node: str) -> None:
+    results = run.state["results"]
     replicas = ReplicaSet(run, run.state["group"])
     if run.state.get("node") != node:
         record = Record.of(replicas.properties())
@@ -159,5 +188,9 @@ def stop_job(run: Run) -> None:
             run.call(api.resource.job(job.node, job.id, True))
 
 
-_STEPS: Final = (Step(query_primary), Step(restore_on), Step(record_result))
+_STEPS: Final = (
+    Step(query_primary, label="query the primary's archive position"),
+    Step(restore_on, label="restore and check the newest backup", on_node=True),
+    Step(record_result, label="evaluate and record the result"),
+)
 KINDS: Final = (Kind(requests.test_restore, plan, _STEPS, stop_job),)

@@ -29,12 +29,12 @@ _STEPS: Final = (
     Step(hooks.prepare_nodes, hooks.stop_preparation),
     Step(steps.check_prepared_nodes),
     Step(upgrade.stop_and_back_up, upgrade.return_data),
-    Step(hooks.start_providers),
-    Step(hooks.run_release, hooks.stop_release),
+    Step(hooks.start_providers, label="start what the release step needs"),
+    Step(hooks.run_release, hooks.stop_release, label="run the release step"),
     Step(steps.start_groups),
     Step(steps.replace_instances),
     Step(upgrade.admit_clients),
-    Step(steps.confirm_instances),
+    Step(steps.confirm_instances, label="check all instances again"),
     Step(steps.complete_revision, point_of_no_return="All instances run the new revision. Repeat the deployment."),
 )
 KINDS: Final = (

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 import threading
@@ -134,6 +135,7 @@ def _facts(question: HostQuestion, config: Config) -> HostFacts:
         starts_at_boot=host.starts_at_boot(unit),
         pending=None if pending is None else sorted(pending),
         reboot_reason=packages.reboot_reason(manager, _booted_s()) if question.details else "",
+        update_command=shlex.join(manager.upgrade()) if manager and question.pending else "",
         enabled_units=tuple(filter(host.starts_at_boot, question.units)),
         upgrade_unfinished=is_upgrade_unfinished(config),
     )

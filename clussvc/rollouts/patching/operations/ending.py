@@ -8,11 +8,12 @@ from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.run import Run
 from clussvc.model.operations import CANCELLED
 from clussvc.model.patching import sentences
-from clussvc.model.patching.settings import option_of
+from clussvc.model.patching.jobs import Action
 from clussvc.model.patching.stored_report import Outcome
 from clussvc.model.suggestions import command
 from clussvc.rollouts.patching.operations import failed_groups, jobs, report, resuming, steps
 from clussvc.rollouts.patching.operations.patch_run import PatchRun
+from clussvc.rollouts.patching.operations.state import Phase
 
 
 def clean_up(run: Run) -> None:
@@ -79,11 +80,23 @@ def _wind_down(patch: PatchRun, *, is_cancelled: bool) -> str:
             problem = f"{failed.message} "
     present = patch.node_state()
     stays_out = present.left_over or (present.paused and patch.turn.phase.is_drained)
-    # An operation that leaves something behind has failed, even if it was cancelled.
-    report.record_outcome(patch, Outcome.CANCELLED if is_cancelled and not stays_out else Outcome.FAILED)
+    if stays_out or not is_cancelled:  # An operation that leaves something behind has failed, even if it was cancelled.
+        report.record_outcome(patch, Outcome.FAILED)
+    else:
+        report.record_outcome(patch, Outcome.PATCHED if _is_complete(patch) else Outcome.CANCELLED)
     if not stays_out:
         return ""
     return problem + sentences.stays_paused(patch.node, present.withheld)
+
+
+def _is_complete(patch: PatchRun) -> bool:
+    """Return whether the node has had its whole turn despite the cancellation, so that no later run repeats it."""
+    turn = patch.turn
+    if turn.phase is not Phase.RESUMED or not turn.is_updated:
+        return False
+    if patch.limits.reboot.reboots(turn.reboot_reason):
+        return Action.REBOOT in turn.done
+    return not turn.outdated or Action.RESTART in turn.done
 
 
 def _may_return(patch: PatchRun, *, is_cancelled: bool) -> bool:
@@ -112,11 +125,4 @@ def _how_to_continue(patch: PatchRun) -> str:
     left = [row.node for row in rows if not row.outcome.is_done or row.node in failed_on]
     if not left:
         return ""
-    options = []
-    for name, text in patch.arguments.settings.items():
-        options += [option_of(name), text]
-    if patch.state.accepted:
-        options.append("--force")
-    has_secret = any(patch.run.clean(option) != option for option in options)
-    is_whole_cluster = len(left) == len(rows) and not patch.arguments.nodes
-    return sentences.how_to_continue(None if has_secret else options, [] if is_whole_cluster else left)
+    return sentences.how_to_continue(patch.run.current().number, needs_force=bool(patch.state.accepted))

@@ -83,6 +83,7 @@ def _await_end(patch: PatchRun, action: Action, sentence: str) -> JobStatus:
         if job.silent is None:
             answered_s = run.now_s()
             if _has_ended(job, action):
+                run.end_wait()
                 return job
         if run.now_s() - began_s >= limit_s:
             raise _overdue(patch, action, job, limit_s)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -17,14 +17,15 @@ from clussvc.model.patching.sentences import joined, listed
 from clussvc.model.patching.stored_report import OpenTurn
 from clussvc.model.patching.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.model.security.risks import Risk, kind_of_caution
+from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 from clussvc.rollouts.patching.operations import steps, stored_state
 from clussvc.rollouts.patching.operations.state import Limits, PatchState, RebootPolicy, obstacle_key
 
 if TYPE_CHECKING:
-    from clussvc.api.results.patching import PlannedNode
+    from clussvc.api.results.patching import PatchContinuation, PlannedNode
 
-_IF_NODE_IS_DOWN: Final = "Start it, or name the other nodes with --nodes."
+_IF_NODE_IS_DOWN: Final = "Start it, or choose only the other nodes."
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,19 +35,53 @@ class _Host(HostFacts):
     silent: str | None = None
 
 
-def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
+def plan_run(cluster: Planner, nodes: list[str] | None = None, continues: int | None = None) -> Plan:
     """Plan a run with the stored settings."""
-    return _plan(cluster, {}, nodes, if_down=_IF_NODE_IS_DOWN)
+    if continues is None:
+        return _plan(cluster, {}, nodes, if_down=_IF_NODE_IS_DOWN)
+    left = cluster.call(api.patch.continuation(continues))
+    if left["settings"] != {}:
+        problem = f"Patch run {continues} had settings of its own. An administrator can continue it with run_with."
+        raise Failed(Win32.ACCESS_DENIED, problem, "access-denied")
+    nodes = _nodes_to_continue(left, nodes)
+    return replace(_plan(cluster, {}, nodes, if_down=_IF_NODE_IS_DOWN), stored_arguments={"nodes": nodes})
 
 
 def plan_run_with(
-    cluster: Planner, settings: dict[str, str], nodes: list[str] | None = None, force: bool = False
+    cluster: Planner,
+    settings: dict[str, str],
+    nodes: list[str] | None = None,
+    force: bool = False,
+    continues: int | None = None,
 ) -> Plan:
     """Plan a run. A node that cannot be spared is a risk, which ``force`` accepts."""
     del force  # The start has added it to what the caller accepts.
+    if continues is not None:
+        left = cluster.call(api.patch.continuation(continues))
+        settings = _settings_to_continue(left, settings)
+        nodes = _nodes_to_continue(left, nodes)
     plan = _plan(cluster, settings, nodes, if_down=_IF_NODE_IS_DOWN)
     # A coordinator of 0.5.0 advises --force if the record has this argument, so store it only if the run needs it.
-    return replace(plan, stored_arguments={"force": bool(plan.risks)})
+    return replace(plan, stored_arguments={"settings": settings, "nodes": nodes, "force": bool(plan.risks)})
+
+
+def _settings_to_continue(left: PatchContinuation, given: dict[str, str]) -> dict[str, str]:
+    if left["settings"] is None and not given:
+        problem = f"The settings of patch run {left['operation']} were not kept: they are too long, or hold a secret."
+        line = command("patch", "continue", str(left["operation"]))
+        raise Failed(Win32.INVALID_PARAMETER, f"{problem} Add its options again to: {line}", "bad-argument")
+    return (left["settings"] or {}) | given
+
+
+def _nodes_to_continue(left: PatchContinuation, named: list[str] | None) -> list[str]:
+    if named is None:
+        return left["nodes"]
+    unfinished = {node.casefold() for node in left["nodes"]}
+    for name in named:
+        if name.casefold() not in unfinished:
+            problem = f"{name} is not among the nodes that patch run {left['operation']} has left unfinished."
+            raise Failed(Win32.INVALID_PARAMETER, f"{problem} Choose from {listed(left['nodes'])}.", "bad-argument")
+    return named
 
 
 def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, if_down: str) -> Plan:
@@ -76,7 +111,13 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         state=stored_state.encode(state, {}),
         risks=_risks(judged),
         warnings=[*_warnings(rows, limits), *outlook["task_warnings"]],
-        details={"nodes": rows, "groups": outlook["groups"], "reboot": limits.reboot.value},
+        notes=[*_notes(rows, outlook["groups"])],
+        details={
+            "nodes": rows,
+            "groups": outlook["groups"],
+            "reboot": limits.reboot.value,
+            "commands": outlook["commands"],
+        },
     )
 
 
@@ -104,13 +145,12 @@ def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
         raise Failed(Win32.INVALID_STATE, f"{problem} {if_down}", "node-is-down")
     if host.unmanaged and not (limits.has_command and limits.reboot is RebootPolicy.NEVER):
         problem = f"{node} refuses to update packages and to reboot, because {host.unmanaged}."
-        raise Failed(
-            Win32.NOT_SUPPORTED, f"{problem} It can only run your own --command, with --reboot never.", "not-supported"
-        )
+        remedy = "Set an update command (PatchCommand), and set the reboot policy (PatchReboot) to never."
+        raise Failed(Win32.NOT_SUPPORTED, f"{problem} {remedy}", "not-supported")
     if not host.manager and not limits.has_command:
         raise Failed(
             Win32.NOT_SUPPORTED,
-            f"{node} has none of apt, dnf and zypper. Give the update command with --command.",
+            f"{node} has none of apt, dnf and zypper. Set an update command (PatchCommand).",
             "not-supported",
         )
     if host.upgrade_unfinished and upgrades_clussvc(host.pending):
@@ -126,6 +166,17 @@ def _risks(rows: Sequence[PlannedNode]) -> list[Risk]:
         Risk.of(kind_of_caution(code), "cannot-spare-node", f"The cluster cannot spare {' or '.join(nodes)}. {text}")
         for (code, text), nodes in nodes_by_obstacle.items()
     ]
+
+
+def _notes(rows: Sequence[PlannedNode], final_nodes: Mapping[str, str]) -> Iterator[str]:
+    for row in rows:
+        reason = row["host"].get("reboot_reason")
+        if reason:
+            yield f"{row['node']} already needs a reboot, because {reason}."
+    if any(row["host"].get("pending") is not None for row in rows):
+        yield "The package lists were not refreshed. A node that turns out to be up to date is not drained."
+    if final_nodes:
+        yield "Each target is chosen just before the move, so it can differ."
 
 
 def _warnings(rows: Sequence[PlannedNode], limits: Limits) -> Iterator[str]:

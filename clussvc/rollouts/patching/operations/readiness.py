@@ -44,7 +44,7 @@ def require_as_before(patch: PatchRun) -> None:
         return
     excused = set(turn.unready.split())
     if len(excused) >= UNREADY_MAX:
-        report.add_note(patch, f"Its readiness was not verified, because {UNREADY_MAX} or more checks failed before.")
+        report.add_note(patch, f"Its preflight checks were left out, because {UNREADY_MAX} or more failed before.")
         return
     unready = _await_checks(patch, excused)
     if unready:
@@ -66,12 +66,12 @@ def _await_checks(patch: PatchRun, excused: Collection[str] | None) -> Mapping[s
         limit_s = min(wait_s, patch.limits.health_timeout_s)
         if answer["silent"]:
             limit_s = patch.limits.health_timeout_s  # On a busy node, one unanswered query takes all of WAIT_S.
-            problems.append(f"The readiness of {node} could not be checked: {answer['silent']}.")
+            problems.append(f"The preflight checks of {node} could not be run: {answer['silent']}.")
         if not problems:
             return answer["unready"]
         if patch.run.now_s() >= began_s + limit_s:
             raise Failed(Win32.INVALID_STATE, joined(problems), "node-not-recovered")
-        patch.announce_wait(limit_s, f"for its readiness checks. {problems[0].rstrip('.')}")
+        patch.announce_wait(limit_s, f"for its preflight checks. {problems[0].rstrip('.')}")
         patch.run.sleep(POLL_INTERVAL_S)
 
 

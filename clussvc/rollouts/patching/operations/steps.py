@@ -30,6 +30,7 @@ def check_node(run: Run, node: str) -> None:
         return
     report.save_row(patch, replace(report.row_of(patch), outcome=Outcome.RUNNING))
     if patch.limits.has_command:
+        run.skip("The run has an update command of its own.")
         return
     job = jobs.run_job(patch, Action.CHECK, "Checking for updates")
     if job.pending or patch.limits.reboot.reboots(job.reboot_reason) or patch.turn.doubtful:
@@ -45,7 +46,7 @@ def check_node(run: Run, node: str) -> None:
 def drain_node(run: Run, node: str) -> None:
     """Check that the cluster can spare the node, and empty it."""
     patch = PatchRun(run)
-    if patch.turn.phase is Phase.SKIPPED:
+    if _skips_node(patch):
         return
     if patch.turn.phase is Phase.CHECKING:
         draining.require_spare(patch, reboots=patch.limits.reboot is not RebootPolicy.NEVER)
@@ -66,20 +67,24 @@ def drain_node(run: Run, node: str) -> None:
 def update_node(run: Run, _node: str) -> None:
     """Run the pre-update hook and the update."""
     patch = PatchRun(run)
-    if patch.turn.phase is Phase.SKIPPED:
+    if _skips_node(patch):
         return
     if patch.limits.has_before and Action.BEFORE not in patch.turn.done:
         jobs.run_job(patch, Action.BEFORE, "Running the pre-update hook")
     if patch.turn.job is not Action.UPDATE and not patch.turn.is_updated:
         trials.require_sound(patch)
-    jobs.run_job(patch, Action.UPDATE, "Updating")
+    if jobs.run_job(patch, Action.UPDATE, "Updating").reused:
+        run.skip("An earlier run has updated the node.")
 
 
 def reboot_node(run: Run, _node: str) -> None:
     """Reboot the node if the policy asks for that. Otherwise restart its service if that has been upgraded."""
     patch = PatchRun(run)
     turn = patch.turn
-    if turn.phase is Phase.SKIPPED or Action.REBOOT in turn.done:
+    if _skips_node(patch):
+        return
+    if Action.REBOOT in turn.done:
+        run.skip("The node has been rebooted already.")
         return
     if patch.limits.reboot.reboots(turn.reboot_reason):
         if turn.job is not Action.REBOOT:
@@ -88,17 +93,19 @@ def reboot_node(run: Run, _node: str) -> None:
             draining.empty(patch)
         because = f", because {turn.reboot_reason}" if turn.reboot_reason else ""
         jobs.run_job(patch, Action.REBOOT, f"Rebooting{because}")
-    elif turn.outdated:
-        if turn.job is not Action.RESTART and draining.obstacles(patch, reboots=True):
-            report.add_note(patch, "The cluster service still runs its old release, because quorum needs it.")
-            return
-        jobs.run_job(patch, Action.RESTART, "Restarting the cluster service, which has been upgraded")
+        return
+    if turn.outdated and _restart_service(patch):
+        run.skip("Only the cluster service was restarted.")
+    elif patch.limits.reboot is RebootPolicy.NEVER:
+        run.skip("This run never reboots.")
+    else:
+        run.skip("The node needs no reboot.")
 
 
 def resume_node(run: Run, _node: str) -> None:
     """Bring the node's instances back, watch them, run the post-update hook, resume the node, and await failbacks."""
     patch = PatchRun(run)
-    if patch.turn.phase is Phase.SKIPPED:
+    if _skips_node(patch):
         return
     if patch.turn.phase is not Phase.FINISHED:
         resuming.return_to_service(patch)
@@ -116,6 +123,7 @@ def confirm_groups(run: Run, _parameter: None) -> None:
     moved = report.moved_names(patch)
     groups = set(patch.node_state().owners) if moved is None else moved & patch.wanted_groups()
     if not groups:
+        run.skip("No group was moved.")
         return
     limit_s = min(CONFIRM_WAIT_S, patch.limits.health_timeout_s)
     run.progress(f"Waiting up to {limit_s:g}s until all moved groups are online...")
@@ -130,6 +138,23 @@ def miss_window(_run: Run, problem: str) -> None:
 
 
 OF_EACH_NODE: Final = (check_node, drain_node, update_node, reboot_node, resume_node)
+
+
+def _skips_node(patch: PatchRun) -> bool:
+    """Skip the current step if the node has nothing to install, and return whether that is so."""
+    is_skipped = patch.turn.phase is Phase.SKIPPED
+    if is_skipped:
+        patch.run.skip("The node has nothing to install.")
+    return is_skipped
+
+
+def _restart_service(patch: PatchRun) -> bool:
+    """Restart the upgraded cluster service unless quorum needs it, and return whether it was restarted."""
+    if patch.turn.job is not Action.RESTART and draining.obstacles(patch, reboots=True):
+        report.add_note(patch, "The cluster service still runs its old release, because quorum needs it.")
+        return False
+    jobs.run_job(patch, Action.RESTART, "Restarting the cluster service, which has been upgraded")
+    return True
 
 
 def _check_all(patch: PatchRun) -> None:

@@ -19,7 +19,7 @@ def require_same_updates(patch: PatchRun) -> None:
     if problems:
         remedy = (
             "Nothing was installed. Compare their repositories, or wait until the mirrors agree. "
-            "If the difference is intended, patch them in separate runs with --nodes."
+            "If the difference is intended, patch those nodes in separate runs."
         )
         raise Failed(Win32.INVALID_STATE, f"{joined(problems, 800)} {remedy}", "patch-failed")
 

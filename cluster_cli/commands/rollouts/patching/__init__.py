@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -16,12 +17,14 @@ from clussvc.model.patching.schedule import parse_schedule
 from clussvc.model.patching.settings import PARSERS
 from clussvc.model.properties.constants import REBOOT_POLICIES
 from clussvc.model.user_input import units
+from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query, together
 from clussvc.plugin.commands.kinds import NODE, SECONDS, Anything, Choice, Number, Word
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, UsageError
+from cluster_cli.commands.administration import operation
 from cluster_cli.commands.rollouts.patching import screens as patching
 
 if TYPE_CHECKING:
@@ -47,6 +50,7 @@ class _Setting(Anything):
 
 _COMMAND: Final = _Setting("command", PARSERS["shell-command"])
 _LIMIT: Final = _Setting("duration", PARSERS["timeout"])
+_NODES: Final = option("--nodes", NODE, "Patch only these nodes, separated by commas.", many=True)
 _SETTINGS: Final = together(
     option("--command", _COMMAND, "Update each node with this shell command, instead of apt, dnf or zypper."),
     option("--before", _COMMAND, "Run this shell command on each drained node before its update."),
@@ -65,7 +69,7 @@ def _given(options: Mapping[str, str | None]) -> dict[str, str]:
 
 
 @change("patch run")
-@option("--nodes", NODE, "Patch only these nodes, separated by commas.", many=True)
+@_NODES
 @_SETTINGS
 def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen:
     """Update the nodes one at a time, and reboot them if needed.
@@ -74,9 +78,53 @@ def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen
     --force accepts the outages that --dry-run shows.
     """
     settings = _given(options)
-    names = [name for text in nodes for name in split_list(text)] or None
-    start = api.patch.run_with(settings, names) if settings else api.patch.run(names)
-    planned = operations.plan_of(session, start)
+    names = _node_names(nodes)
+    return _start(session, api.patch.run_with(settings, names) if settings else api.patch.run(names))
+
+
+@change("patch continue")
+@argument("number", Number("operation", 1), required=False)
+@_NODES
+@_SETTINGS
+def continue_(session: Session, number: int | None, nodes: Sequence[str], **options: str | None) -> Screen:
+    """Patch the nodes that a cancelled or failed run has left unfinished.
+
+    By default this continues the latest such run. It keeps that run's options, except those that are given here.
+    """
+    left = session.call(api.patch.continuation(number))
+    settings = _given(options)
+    names = _node_names(nodes)
+    if settings or left["settings"] != {}:
+        return _start(session, api.patch.run_with(settings, names, continues=left["operation"]))
+    return _start(session, api.patch.run(names, continues=left["operation"]))
+
+
+@change("patch cancel", local=True)
+def cancel(session: Session) -> Screen:
+    """Stop the running patch run, and wait for its end.
+
+    The run waits for an update or a reboot that has begun, and returns its node to service. A second cancellation ends
+    that wait, and leaves the node paused.
+    """
+    latest = session.call(api.patch.status())["last_run"]
+    if latest is None or latest["ended_ms"]:
+        raise CommandFailed(Win32.INVALID_STATE, "No patch run is running.", "operation-ended")
+    cancelled = operation.cancel(session, latest["operation"])
+    run_report = session.call(api.patch.report(latest["operation"]))
+    return replace(cancelled, text=patching.report(session, run_report, with_error=True), data=run_report)
+
+
+def _node_names(given: Sequence[str]) -> list[str] | None:
+    return [name for text in given for name in split_list(text)] or None
+
+
+def _start(session: Session, start: Start) -> Screen:
+    try:
+        planned = operations.plan_of(session, start)
+    except CommandRefused as refused:
+        if refused.report.code == "node-is-down":
+            session.advise(f"Choose the nodes with {session.option('nodes')}.")
+        raise
     if session.whatif:
         return patching.preview(session, planned)
     for warning in (*planned["risks"], *planned["warnings"]):
@@ -184,6 +232,9 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
     stored = session.call(api.patch.status())["settings"]
     text = " ".join(window) or stored["PatchSchedule"]
     zone = stored["PatchTimeZone"] if time_zone is None else time_zone or "UTC"
+    if not text:
+        _store(session, {"PatchTimeZone": time_zone or ""})
+        return outcomes.done(f"Patch windows are in the time zone {zone}. No window is scheduled yet.")
     try:
         parsed = parse_schedule(text, zone)
     except ValueError as error:

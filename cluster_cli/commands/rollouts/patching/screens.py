@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 PENDING_SHOWN_MAX: Final = 30
 GROUPS_SHOWN_MAX: Final = 30
+_PURPOSES: Final = {"before": "Pre-update hook", "update": "Update", "after": "Post-update hook"}
 
 
 def preview(session: Session, planned: OperationPreview) -> Screen:
@@ -32,14 +33,10 @@ def preview(session: Session, planned: OperationPreview) -> Screen:
         pending = row["host"].get("pending")
         if pending:
             lines.append(f"{row['node']} would update: {abbreviated(pending, PENDING_SHOWN_MAX)}")
-        reason = row["host"].get("reboot_reason")
-        if reason:
-            lines.append(f"{row['node']} already needs a reboot, because {reason}.")
-    if any(row["host"].get("pending") is not None for row in rows):
-        lines.append("The package lists were not refreshed. A node that turns out to be up to date is not drained.")
+    for entry in details.get("commands", ()):
+        lines.append(f"{_PURPOSES[entry['purpose']]} on {', '.join(entry['nodes'])}, as root: {entry['command']}")
     lines += _final_nodes(details["groups"], "would end up")
-    if details["groups"]:
-        lines.append("Each target is chosen just before the move, so it can differ.")
+    lines += planned["notes"]
     lines += [f"Warning: {warning}" for warning in (*planned["risks"], *planned["warnings"])]
     if planned["risks"]:
         lines.append(f"The run would be refused without {session.option('force')}.")
@@ -75,12 +72,14 @@ def status(session: Session, patching: PatchStatus) -> str:
     window = patching["next_window"]
     due = patching["due_window"]
     run = patching["last_run"]
+    left = patching.get("continuation")
     facts = [
         *settings.items(),
         ("Waiting to start", due and f"the run of {due['start']}, until {due['end']}"),
         ("Blocked, because", patching["obstacle"] or None),
         ("Next window", f"{window['start']} to {window['end']}" if window else "none"),
         ("Latest run", _headline(run) if run else "none"),
+        ("Unfinished", left and f"{', '.join(left['nodes'])}. To continue: cluster patch continue"),
     ]
     return "\n".join(layout.facts(facts, session.paint))
 

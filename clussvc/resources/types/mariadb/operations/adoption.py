@@ -292,14 +292,14 @@ def forget_adopted(run: Run, _: None) -> None:
 _ADOPTION: Final = (
     Step(check_adoption),
     Step(create_groups, delete_groups),
-    Step(move_data_in, move_data_out),
-    Step(start_primary, abandon_start),
+    Step(move_data_in, move_data_out, on_node=True),
+    Step(start_primary, abandon_start, on_node=True),
     Step(start_replicas, point_of_no_return="The database is online. 'cluster status' shows what its replicas lack."),
 )
 _ROLLBACK: Final = (
-    Step(stop_adopted, restart_adopted),
+    Step(stop_adopted, restart_adopted, label="stop database"),
     Step(return_data, point_of_no_return="Move the data back by hand, and delete the groups."),
-    Step(forget_adopted),
+    Step(forget_adopted, label="delete groups"),
 )
 KINDS: Final = (
     Kind(requests.adopt, plan_adoption, _ADOPTION),

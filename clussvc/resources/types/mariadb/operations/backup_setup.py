@@ -42,7 +42,7 @@ def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
         steps=[(step.do, None) for step in _STEPS],
         state={"group": database.group, "began_s": server["now_s"]},
         risks=risks,
-        notes=[*risks, f"{database.group} would take a backup. Nothing was changed."],
+        notes=[*risks, f"{database.group} would take a backup."],
         details={"group": database.group, "switchover": False, "risks": risks},
     )
 
@@ -115,5 +115,9 @@ def _check_nodes(database: Database, changes: Mapping[str, Any], label: str) -> 
 
 
 _REMEDY: Final = "The backup settings are stored, but not verified. Correct that, and repeat the command."
-_STEPS: Final = (Step(create_stanza), Step(store_settings, point_of_no_return=_REMEDY), Step(take_backup))
+_STEPS: Final = (
+    Step(create_stanza, label="prepare the repository"),
+    Step(store_settings, point_of_no_return=_REMEDY),
+    Step(take_backup),
+)
 KINDS: Final = (Kind(requests.setup_backups, plan, _STEPS, dismissing(requests.setup_backups)),)

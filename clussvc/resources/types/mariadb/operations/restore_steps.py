@@ -56,6 +56,8 @@ STATE: Final = StateStore(RestoreState)
 def archive_logs(run: Run, _: None) -> None:
     """Bring the archive up to date."""
     origin = Database(run, STATE.load(run).origin)
+    if not STATE.load(run).archives or not origin.primary_node:
+        run.skip("No primary is archiving.")
     _archive(run, origin, origin.primary_node, demoted=False)
 
 
@@ -221,13 +223,13 @@ def _remedy(_: str, arguments: Mapping[str, Any]) -> str:
 
 STAGING_STEPS: Final = (
     Step(archive_logs),
-    Step(stage_backup, discard_staged),
+    Step(stage_backup, discard_staged, label="restore beside the present data"),
     Step(create_copy, point_of_no_return=_remedy),
 )
 EXCHANGE_STEPS: Final = (
     Step(stop_database, restart_unchanged),
     Step(install_data, point_of_no_return=_remedy),
-    Step(commit_exchange),
+    Step(commit_exchange, label="switch to the restored data"),
     Step(start_database),
 )
 EXCHANGE: Final = tuple(step.do for step in EXCHANGE_STEPS)

@@ -247,7 +247,7 @@ def move_data_out(run: Run, paths: Mapping[str, str]) -> None:
 _STEPS: Final = (
     Step(check_adoption),
     *(Step(step, point_of_no_return=how_to_finish) for step in (create_groups, move_data_in, start_adopted)),
-    Step(stop_adopted, restart_adopted),
+    Step(stop_adopted, restart_adopted, label="stop database"),
     Step(move_data_out, point_of_no_return=how_to_finish),
 )
 _DISMISS: Final = dismissing(requests.adopt, requests.roll_back_adoption)

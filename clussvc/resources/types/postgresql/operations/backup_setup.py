@@ -50,7 +50,7 @@ def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
         steps=[(step, None) for step in steps],
         state=state | {"system": server["system"], "began_s": server["now_s"]},
         risks=risks,
-        notes=[*risks, f"{group} would {restart}take a backup. Nothing was changed."],
+        notes=[*risks, f"{group} would {restart}take a backup."],
         details={"group": group, "switchover": restarts, "risks": risks},
     )
 
@@ -174,7 +174,7 @@ def _check_nodes(database: Database, **arguments: Any) -> None:
 
 _REMEDY: Final = "The backup settings are stored, but not verified. Correct that, and repeat the command."
 _STEPS: Final = (
-    Step(create_stanza),
+    Step(create_stanza, label="prepare the repository"),
     Step(store_settings, point_of_no_return=_REMEDY),
     Step(switch_over),
     Step(take_backup),

@@ -47,8 +47,8 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
         steps=steps,
         state={"group": database.group, "node": node, "instance": instance},
         risks=[effect, *warnings],
-        warnings=[f"Warning: {warning}" for warning in warnings],
-        notes=[effect, *(f"Warning: {warning}" for warning in warnings)],
+        warnings=warnings,
+        notes=[effect],
         details={"group": database.group, "node": node},
     )
 
@@ -89,5 +89,11 @@ def _report_copy(run: Run, group: str, node: str) -> None:
             run.progress(f"Copying the data to {node}: {server['clone_percent'] // 10 * 10}%...")
 
 
-_STEPS: Final = (Step(move_readers), Step(stop_replica), Step(discard_data), Step(keep_restored_data), Step(copy_data))
+_STEPS: Final = (
+    Step(move_readers, label="move the replica's readers", on_node=True),
+    Step(stop_replica, on_node=True),
+    Step(discard_data),
+    Step(keep_restored_data, on_node=True),
+    Step(copy_data, on_node=True),
+)
 KINDS: Final = (Kind(requests.reinit, plan, _STEPS, start_replica),)

@@ -207,6 +207,7 @@ def archive_wal(run: Run, _: None) -> None:
     """Bring the archive up to date. A failure stops only a restore to the latest commit."""
     origin = Database(run, run.state["origin"])
     if not run.state["archives"] or not origin.primary_node:
+        run.skip("No primary is archiving.")
         return
     try:
         origin.job(origin.primary_node, "backup.archive_now")
@@ -261,7 +262,7 @@ DISMISS: Final = dismissing(requests.restore, requests.undo_restore)
 _STEPS: Final = (
     Step(prepare_copy, report_empty_copy),
     Step(archive_wal),
-    Step(stage_backup, discard_staged),
+    Step(stage_backup, discard_staged, label="restore beside the present data"),
     Step(replay_last_commits, abort_staging),
     *data_exchange.STEPS,
 )

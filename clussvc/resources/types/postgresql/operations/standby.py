@@ -129,7 +129,10 @@ def await_shutdown(run: Run, _: None) -> None:
 
     A shutdown record that arrived earlier proves nothing, because the source may have run again since then.
     """
-    if not run.arguments["when_source_stops"] or "watched" in run.state:
+    if not run.arguments["when_source_stops"]:
+        run.skip("The promotion does not wait for the source.")
+        return
+    if "watched" in run.state:
         return
     database = database_of(run)
     wal = _await_streaming(database)
@@ -260,6 +263,9 @@ KINDS: Final = (
     Kind(
         requests.promote,
         plan_promotion,
-        [Step(await_shutdown, serve_as_standby), Step(promote_newest, point_of_no_return=_REMEDY)],
+        [
+            Step(await_shutdown, serve_as_standby, label="wait for the source to shut down"),
+            Step(promote_newest, point_of_no_return=_REMEDY, label="promote the most advanced node"),
+        ],
     ),
 )

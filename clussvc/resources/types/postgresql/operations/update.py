@@ -85,5 +85,9 @@ def report_versions(run: Run, summary: str) -> None:
     set_outcome(run, {"nodes": rows, "restarts": state["order"]}, summary)
 
 
-_STEPS: Final = (Step(set_programs, reset_programs), Step(rolling_restart.restart_instance), Step(report_versions))
+_STEPS: Final = (
+    Step(set_programs, reset_programs, label="choose the new programs"),
+    Step(rolling_restart.restart_instance, on_node=True),
+    Step(report_versions),
+)
 KINDS: Final = (Kind(requests.update, plan, _STEPS),)

@@ -211,6 +211,8 @@ def check_login(run: Run, logs_in: bool) -> None:
     """Try the password before anything stops."""
     if logs_in:
         run_job(run, run.state["server"], "login", **_login(run))
+    else:
+        run.skip("No login is needed.")
 
 
 def stop_server(run: Run, names: Sequence[str]) -> None:
@@ -219,6 +221,8 @@ def stop_server(run: Run, names: Sequence[str]) -> None:
         started = [row for row in _resources(run) if row["persistent"]]
         online = [row["name"] for row in started if row["state"] == "Online"]
         run.save(started=[row["name"] for row in started], online=online)
+    if not names:
+        run.skip("Nothing has to stop.")
     for name in names:
         run.change(api.resource.offline(name))
         _await(run, "resource offline", name)
@@ -260,12 +264,16 @@ def _await(run: Run, goal: str, name: str) -> None:
         raise Failed(waits.STATUS_RESOURCE_FAILED, f"{reason} Fix that first.", "resource-failed")
 
 
-_JOIN_STEPS: Final = (Step(join_domain, point_of_no_return=_REMEDY), Step(configure), Step(restart_server))
+_JOIN_STEPS: Final = (
+    Step(join_domain, point_of_no_return=_REMEDY),
+    Step(configure, label="store settings"),
+    Step(restart_server),
+)
 _LEAVE_STEPS: Final = (
     Step(check_login),
     Step(stop_server),
     Step(leave_domain, point_of_no_return=_REMEDY),
-    Step(configure),
+    Step(configure, label="store settings"),
     Step(start_server, point_of_no_return="The server has left the domain. Then start its group."),
 )
 KINDS: Final = (
