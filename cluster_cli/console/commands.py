@@ -28,7 +28,7 @@ from cluster_cli.commands.services import running
 from cluster_cli.console import previews
 from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined
-from cluster_cli.console.session import OperationRuns, PageSession, unknown_request
+from cluster_cli.console.session import CancellationAccepted, OperationRuns, PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
 from cluster_cli.output.render import labelled_lines
 
@@ -91,6 +91,8 @@ def _run_here(session: PageSession, request: Mapping[str, Any], directory: str =
                 screen = _run(session, calls, echo=bool(request.get("echo")))
         except OperationRuns as started:
             return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING)), "operation": started.number}
+        except CancellationAccepted:
+            screen = _NOTHING
         except FAILURES as error:
             report = report_of(error)
             message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
@@ -111,6 +113,7 @@ def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Ca
         "command": command,
         "text": text,
         "data": data,
+        **previews.outlook(session, screen),
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
         "risks": [risk.to_plain() for risk in _risks(session, screen)],
         "status": screen.status,

@@ -1,4 +1,4 @@
-"""The units and labels of the values that a preview lists."""
+"""A preview as data: the plan of an operation, and the units and labels of the values that would change."""
 
 from __future__ import annotations
 
@@ -12,10 +12,32 @@ from clussvc.api.support.arguments import Shown
 from clussvc.model.properties.common import PROPERTIES, find_property
 from clussvc.model.properties.settings import find_setting
 from clussvc.model.security.mask import MASK
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
 from cluster_cli.console.fields import Field, common_field, private_field, setting_field
+from cluster_cli.console.session import PageSession
 
 PRIVATE: Final = "Parameters/"
+
+
+def outlook(session: PageSession, screen: Screen) -> dict[str, Any]:
+    """Return what a dry run has found besides changed values: an operation's ``plan``, or else the ``effects``.
+
+    The dialog never shows a command's text, which is laid out for a terminal. Only plain sentences become effects.
+    """
+    if not session.whatif:
+        return {}
+    planned = session.planned
+    if planned is None:
+        lines = printable(screen.text).splitlines()
+        return {"effects": lines if screen.is_prose or len(lines) == 1 else []}
+    plan = {
+        "steps": planned["step_details"],
+        "notes": planned["notes"],
+        "warnings": planned["warnings"],
+        "details": planned["details"],
+    }
+    return {"plan": plan}
 
 
 def by_item(

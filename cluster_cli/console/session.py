@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
@@ -15,6 +15,9 @@ from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.session import CommandFailed, WhatIfStop
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import ProgramSession
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview
 
 _NOT_IN_BATCHES: Final = (api.cluster.set_quorum, api.cluster.set_witness, api.cluster.set_witness_store)
 """The changes of quorum, which need a log entry of their own. Their values are compared just before."""
@@ -35,6 +38,10 @@ class OperationRuns(Exception):
         self.number = number
 
 
+class CancellationAccepted(Exception):
+    """Ends a command that has cancelled an operation. The page follows the rollback by itself."""
+
+
 class PageSession(ProgramSession):
     """Acts on behalf of a signed-in user, whose role the service checks.
 
@@ -51,6 +58,8 @@ class PageSession(ProgramSession):
         """A dry run ends once its changes are collected."""
         self.risks: list[Risk] = []
         """The risks of a previewed operation."""
+        self.planned: OperationPreview | None = None
+        """The plan of that operation."""
 
     @property
     def client(self) -> ClusterClient:
@@ -102,6 +111,15 @@ class PageSession(ProgramSession):
     def limit_s(self, default_s: float | None = None) -> float:
         """Do not wait where a terminal would wait without limit."""
         return self._with_tolerated_pause_s(default_s) or 0.0
+
+    def operation_planned(self, planned: OperationPreview) -> None:
+        problems = planned["details"].get("problems")
+        if problems:
+            raise CommandFailed(Win32.INVALID_STATE, " ".join(problems), "check-failed")
+        self.planned = planned
+
+    def operation_is_cancelled(self, number: int) -> None:
+        raise CancellationAccepted(number)
 
     def operation_runs(self, number: int) -> None:
         raise OperationRuns(number)

@@ -385,7 +385,7 @@ def test_patching_is_configured_and_started_and_its_output_stays_text(console, p
     expect(card(page, "Schedule")).to_contain_text("Sun 2099-01-04 02:00 UTC")
 
     press(page, "Patch now")
-    expect_text(page, "would be patched in this order", "dialog")
+    expect_text(page, "Pre-update hook on ", "dialog")
     confirm(page, "Start the run")
     expect(card(page, "Latest run").locator("pre")).to_have_text("<b>broken</b>")
     browser.check_accessibility(page)

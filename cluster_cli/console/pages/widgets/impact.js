@@ -5,6 +5,7 @@ import { plural } from "../core/format.js";
 import { displayed, textOf } from "../core/values.js";
 import { icon } from "./icons.js";
 import { notice } from "./layout.js";
+import { planSections } from "./plan.js";
 import { joined, propertyName } from "./text.js";
 
 const ITEMS_MAX = 12;
@@ -80,38 +81,60 @@ export function setting(change) {
 // Whether the change would interrupt a service or lose something.
 export const isRisky = ({ risks }) => risks.length > 0;
 
-// Shows the reply to the preview of a command.
-export function impactOf({ data, text, notes, risks }) {
-  const warned = (data?.changed && data.impact?.warnings) || [];
-  const own = risks.map((risk) => risk.text).filter((text) => !warned.some((warning) => warning.text === text));
-  const others = notes.filter((note) => !own.includes(note));
-  const remarks = [own.map((risk) => notice("warn", risk)), others.map((note) => notice("info", note))];
-  if (!Array.isArray(data?.values)) return [text && h("p.lines", text), remarks];
-  if (!data.changed) return [notice("idle", "Nothing would change."), remarks];
-  const { stops = [], starts = [], moves = [], warnings = [], quorum_lost } = data.impact ?? {};
+function changeSections(data) {
+  const { stops = [], starts = [], moves = [] } = data.impact ?? {};
   const { created, removed, settings } = sortValues(data.values);
   const deletes = data.impact?.deletes ?? removed.map(({ kind, object }) => ({ kind, name: object }));
-  const rollout = data.order ? data : { order: [], checked: [], warnings: [] }; // Only a deployment has these.
-  const quiet = data.impact && !stops.length && !moves.length && !data.impact.risky;
-  const explained = warnings.some((each) => each.code.includes("quorum"));
-  const unlisted = warnings.filter((each) => each.code !== "deletes-running"); // The section Deletes shows those.
   return [
-    quorum_lost && !explained && notice("bad", "The cluster would lose quorum, and the groups that need it would stop."),
-    unlisted.map((each) => notice(quorum_lost && each.code.includes("quorum") ? "bad" : "warn", each.text)),
+    section("Stops", "bad", "stop", stops.map(placed)),
+    section("Deletes", "bad", "trash", deletes.map(deleted)),
+    section("Moves", "warn", "move", moves.map((each) => [moved(each), reasonFor(each, data)])),
+    section("Creates", "good", "plus", created.map((each) => [`${each.kind} `, name(each.object)])),
+    section("Starts", "good", "play", starts.map(placed)),
+    section("Changes", "info", "edit", settings.map(setting)),
+  ];
+}
+
+function impactWarnings({ warnings = [], quorum_lost: quorumLost }) {
+  const isOfQuorum = (warning) => warning.code.includes("quorum");
+  const unlisted = warnings.filter((warning) => warning.code !== "deletes-running"); // The section Deletes shows those.
+  return [
+    quorumLost && !warnings.some(isOfQuorum) &&
+    notice("bad", "The cluster would lose quorum, and the groups that need it would stop."),
+    unlisted.map((warning) => notice(quorumLost && isOfQuorum(warning) ? "bad" : "warn", warning.text)),
+  ];
+}
+
+// Returns the other warnings and the notes. A sentence can arrive in several ways, and is shown once.
+function remarks({ risks, notes, plan }, impact) {
+  const shown = new Set(impact?.warnings?.map((warning) => warning.text));
+  const unseen = (texts) => texts.filter((text) => !shown.has(text) && shown.add(text));
+  const warnings = unseen([...risks.map((risk) => risk.text), ...(plan?.warnings ?? [])]);
+  const others = unseen([...(plan?.notes ?? []), ...notes]);
+  return [warnings.map((text) => notice("warn", text)), others.map((text) => notice("info", text))];
+}
+
+// Shows the reply to the preview of a command; see console/previews.py.
+export function impactOf(reply) {
+  const { data, plan, effects = [] } = reply;
+  const hasValues = Array.isArray(data?.values);
+  const changes = hasValues && data.changed;
+  const impact = changes ? data.impact : null;
+  const planned = plan?.steps.length ? planSections(plan) : [];
+  const isIdle = (hasValues || Boolean(plan)) && !changes && !planned.length;
+  const stops = impact?.stops ?? [];
+  const isQuiet = impact && !stops.length && !impact.moves?.length && !impact.risky && !plan;
+  return [
+    isIdle && notice("idle", "Nothing would change."),
+    !hasValues && effects.map((sentence) => h("p", sentence)),
+    impact && impactWarnings(impact),
     h(
       "div.impacts",
-      section("Stops", "bad", "stop", stops.map(placed)),
-      section("Deletes", "bad", "trash", deletes.map(deleted)),
-      section("Moves", "warn", "move", moves.map((each) => [moved(each), reasonFor(each, data)])),
-      section("Creates", "good", "plus", created.map((each) => [`${each.kind} `, name(each.object)])),
-      section("Starts", "good", "play", starts.map(placed)),
-      section("Changes", "info", "edit", settings.map(setting)),
-      section("Order", "idle", "restart", rollout.order),
-      section("Preflight", "good", "check", rollout.checked.length ? [`Passed on ${rollout.checked.join(", ")}.`] : []),
+      changes && changeSections(data),
+      planned.map(([title, iconName, items]) => section(title, "idle", iconName, items)),
     ),
-    rollout.warnings.map((warning) => notice("warn", warning)),
-    quiet && h("p.muted", "No running service would stop or move."),
+    isQuiet && h("p.muted", "No running service would stop or move."),
     stops.length > ITEMS_MAX && h("p", `${plural(stops.length, "group")} would stop in all.`),
-    remarks,
+    remarks(reply, impact),
   ];
 }

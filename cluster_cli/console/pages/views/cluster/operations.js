@@ -1,12 +1,15 @@
 // Operations, such as a rolling restart: the card of the running ones, and the page that lists them or shows one.
 
-import { command, query } from "../../core/api.js";
+import { command, operationEnded, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import {
-  action, badge, card, cardWith, facts, groupLink, h, joined, link, moment, notice, pageHeader, patch, show, table,
+  action, alarm, badge, card, cardWith, facts, groupLink, h, joined, link, moment, notice, pageHeader, patch, show,
+  table, toast,
 } from "../../widgets/index.js";
+import { stepTitle } from "../../widgets/plan.js";
 
 const TONES = { running: "info", succeeded: "good", cancelled: "idle", failed: "bad" };
+const STEP_TONES = { running: "info", cancelled: "idle", failed: "bad" };
 
 const statusBadge = ({ status }) => badge(capitalized(status.replace("-", " ")), TONES[status] ?? "warn");
 const stepCount = ({ steps, steps_done: done }) => `${done} of ${steps.length} steps`;
@@ -17,15 +20,42 @@ function progressOf(operation) {
   return [h("div.share", bar, stepCount(operation)), h("div.muted", operation.progress)];
 }
 
-function cancelButton({ number, description, can_cancel: canCancel, required_role: role }) {
-  return canCancel && action("Cancel", command("operation cancel", { number }), {
-    role,
+// A cancellation is only a request. The operation may still succeed, or its rollback may fail.
+async function reportEnd(number) {
+  const operation = await operationEnded(number).catch((error) => ({ status: "unknown", error }));
+  if (operation.status === "cancelled") return toast(`Operation ${number} was cancelled`);
+  if (operation.status === "succeeded") {
+    return toast(`Operation ${number} succeeded before it could be cancelled`, { tone: "warn" });
+  }
+  const notes = [operation.error?.message, operation.left_behind].filter(Boolean);
+  toast(`Operation ${number}: ${operation.status.replace("-", " ")}`, { tone: "bad", notes });
+}
+
+// Offers to cancel an operation, and then to end the wait of its rollback for a node.
+export function cancelButton(operation) {
+  const { number, description, kind, awaited = [], required_role: role } = operation;
+  const call = command("operation cancel", { number });
+  const options = { role, danger: true, done: `Cancelling operation ${number}…`, then: () => reportEnd(number) };
+  const isPatchRun = kind.startsWith("Patch.");
+  if (awaited.length) {
+    const consequence = isPatchRun ? "The node stays paused, and its job is not stopped." : "The rollback may stay unfinished.";
+    return action("Stop waiting", call, {
+      ...options,
+      subject: `in operation ${number}`,
+      intro: `The ${description} no longer waits for ${awaited.join(" or ")}. ${consequence}`,
+      label: "Stop waiting",
+      back: "Keep waiting",
+    });
+  }
+  const consequence = isPatchRun
+    ? "It waits for an update or a reboot that has begun, and returns that node to service. You can continue it later."
+    : "Those of its steps that can be undone are rolled back.";
+  return operation.can_cancel && !operation.cancelled_by && action("Cancel", call, {
+    ...options,
     subject: `operation ${number}`,
-    intro: `The ${description} stops, and those of its steps that can be undone are rolled back.`,
+    intro: `The ${description} stops. ${consequence}`,
     label: "Cancel the operation",
     back: "Keep it running",
-    danger: true,
-    done: `Operation ${number} was cancelled`,
   });
 }
 
@@ -69,11 +99,11 @@ export function runningCard({ operations }, groups = null) {
   return h("div", shown.length > 0 && cardWith({ title: "Running operations", flush: true }, operationTable(shown)));
 }
 
-function stepState({ status, steps_done: done, failed_step: failed, ended }, at) {
-  if (at === failed) return badge("Failed");
-  if (at < done) return h("span.muted", "(done)");
-  if (at === done && status === "running") return badge("Running", "info");
-  return ended && at > done && h("span.muted", "(not run)");
+function stepItem(step) {
+  const word = step.state.replace("-", " ");
+  const tone = STEP_TONES[step.state];
+  const state = tone ? badge(capitalized(word), tone) : step.state !== "pending" && h("span.muted", `(${word})`);
+  return h("li", stepTitle(step), " ", state, step.reason && h("span.muted", ` ${step.reason}`));
 }
 
 function errorLines({ error, facts: known }) {
@@ -85,8 +115,7 @@ function errorLines({ error, facts: known }) {
 }
 
 function details(operation) {
-  const { number, lines, steps, error, left_behind: leftBehind } = operation;
-  const step = (name, at) => h("li", capitalized(name.replaceAll("_", " ")), " ", stepState(operation, at));
+  const { number, lines, step_details: steps, error, left_behind: leftBehind } = operation;
   return [
     pageHeader(`Operation ${number}`, {
       parent: ["Operations", "#operations"],
@@ -101,9 +130,10 @@ function details(operation) {
       operation.reason && ["Reason", h("bdi", operation.reason)],
       operation.ended ? ["Ended", moment(operation.ended_ms)] : ["Progress", progressOf(operation)],
       operation.cancelled_by && ["Cancelled by", h("bdi", operation.cancelled_by)],
+      operation.kind.startsWith("Patch.") && ["Report", link("patching", "", "Patching")],
       operation.groups.length > 0 && ["Groups", joined(operation.groups.map(groupLink))],
     ])),
-    card("Steps", h("ol.owners", steps.map(step))),
+    card("Steps", h("ol.owners", steps.map(stepItem))),
     lines.length > 0 && card("Messages", h("ul.plain", lines.map((line) => h("li", line)))),
   ];
 }
@@ -114,8 +144,20 @@ async function listing() {
   return [pageHeader("Operations", { subtitle }), cardWith({ flush: true }, operationTable(all.toReversed()))];
 }
 
+const notFound = (message) => [pageHeader("Operation not found", { parent: ["Operations", "#operations"] }), alarm(message)];
+
+async function single(text) {
+  if (!/^\d{1,15}$/.test(text)) return notFound(`“${text}” is not the number of an operation. Choose one from the list.`);
+  try {
+    return details(await query("Operation", "show", Number(text)));
+  } catch (error) {
+    if (error.code !== "operation-not-found") throw error;
+    return notFound(`There is no operation ${text}, or it is no longer kept. Choose one from the list.`);
+  }
+}
+
 export function operations(_state, number) {
   const body = h("div");
-  const load = number ? async () => details(await query("Operation", "show", Number(number))) : listing;
+  const load = number ? () => single(number) : listing;
   return { content: [body], refresh: () => show(body, load, patch) };
 }

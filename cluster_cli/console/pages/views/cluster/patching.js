@@ -2,11 +2,14 @@
 
 import { command, may, post, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
+import { state } from "../../core/live.js";
 import { openEditor } from "../../forms/editor.js";
 import { propertyControls } from "../../forms/properties.js";
 import {
-  action, badge, button, card, cardWith, facts, h, joined, link, moment, nodeLink, notice, pageHeader, patch, show, table,
+  action, badge, button, card, cardWith, checkbox, confirm, facts, h, joined, link, moment, nodeLink, notice, pageHeader,
+  patch, show, table,
 } from "../../widgets/index.js";
+import { cancelButton } from "./operations.js";
 
 const TONES = { running: "info", succeeded: "good", patched: "good", "up to date": "good", failed: "bad" };
 
@@ -45,12 +48,79 @@ function editSchedule(settings, then) {
     const fields = await loadFields("schedule");
     const made = await settingsForm(fields, settings);
     const [when] = made.controls;
-    const values = () => ({ ...made.values(), ...(when.value ? {} : { window: "off" }) });
+    const values = () => ({ ...made.values(), ...(when.edited && !when.value ? { window: "off" } : {}) });
     // A window means something only in its time zone, so a change of either is based on both.
     const unchanged = () => fields.map(({ name }) => made.basis(name));
     return { ...made, unchanged, commands: () => made.commandsFor("patch schedule", values()) };
   };
   openEditor("Patch schedule", load, { then });
+}
+
+// Returns check boxes for these nodes, and a function for the chosen ones, which is undefined if all are chosen.
+function nodeChoice(candidates) {
+  const isUp = (name) => state.health.nodes.some((node) => node.name === name && /^(Up|Paused)/.test(node.state));
+  const boxes = candidates.map((name) => h("input", { value: name, checked: isUp(name), disabled: !isUp(name) }));
+  const chosen = () => boxes.filter((box) => box.checked).map((box) => box.value);
+  // Without a node there is nothing to preview or to start.
+  const requireOne = () => (boxes.find((box) => !box.disabled) ?? boxes[0]).required = !chosen().length;
+  const fields = boxes.map((box) => checkbox(box.value, box, box.disabled && "It is not up, so it is left out."));
+  requireOne();
+  return {
+    inputs: h("fieldset", { oninput: requireOne }, h("legend", "Nodes"), fields),
+    nodes: () => (chosen().length && chosen().length < boxes.length ? chosen() : undefined),
+  };
+}
+
+// `settings` are those in effect for the run, and `values` the command's values besides the nodes.
+function openRun(title, { words, values = {}, candidates, settings, intro = "", label, then }) {
+  const { inputs, nodes } = nodeChoice(candidates);
+  const how = settings.PatchReboot === "never"
+    ? "The nodes are drained and updated one at a time."
+    : "The nodes are drained and updated one at a time. If this console's node reboots, wait for it and sign in again.";
+  const call = () => command(words, { ...values, nodes: nodes() });
+  confirm(title, call, { inputs, intro: `${intro} ${how}`.trim(), label, accepted: then, then });
+}
+
+function startButton({ settings, continuation }, then) {
+  const candidates = () => state.health.nodes.map((node) => node.name);
+  const open = () => openRun("Patch now", { words: "patch run", candidates: candidates(), settings, label: "Start the run", then });
+  return may("operator") && button("Patch now", open, { icon: "play", kind: continuation ? "" : "primary" });
+}
+
+function continueButton({ settings, continuation: left }, then) {
+  const hasOverrides = Object.keys(left.settings ?? {}).length > 0;
+  const open = () =>
+    openRun("Continue patching", {
+      words: "patch continue",
+      values: { number: left.operation },
+      candidates: left.nodes,
+      settings: { ...settings, ...left.settings },
+      intro: `Only the nodes that operation ${left.operation} has left unfinished are patched.`,
+      label: "Continue the run",
+      then,
+    });
+  const isAllowed = left.settings && may(hasOverrides ? "administrator" : "operator");
+  return isAllowed && button("Continue", open, { icon: "play", kind: "primary", subject: "patching" });
+}
+
+function resumeButton(node) {
+  return action("Resume", command("node resume", { node }), {
+    subject: node,
+    intro: `${node} returns to service as it is. A running update is not awaited, and the post-update hook is not run.`,
+    label: "Resume",
+  });
+}
+
+function unfinishedCard(status, refresh) {
+  const { continuation: left } = status;
+  const isPaused = (name) => state.health.nodes.some((node) => node.name === name && node.state.startsWith("Paused"));
+  const line = (name) => [nodeLink(name), isPaused(name) ? "Paused" : "Not patched", isPaused(name) && resumeButton(name)];
+  return cardWith(
+    { title: "Unfinished nodes", actions: continueButton(status, refresh) },
+    h("p", link("operations", left.operation, `Operation ${left.operation}`), " has not finished these nodes."),
+    !left.settings && notice("warn", "Its options were not kept. Store them as settings, and patch these nodes with Patch now."),
+    table(["Node", "State", ""], left.nodes.map(line)),
+  );
 }
 
 function packagesOf({ packages, package_count: count }) {
@@ -87,16 +157,13 @@ function reportCard(run) {
 async function load(refresh) {
   const [status, ofRun, ofSchedule] = await Promise.all([query("Patch", "status"), loadFields("run"), loadFields("schedule")]);
   const { settings, next_window: next, due_window: due, obstacle, last_run: run } = status;
-  const start = action("Patch now", command("patch run", {}), {
-    icon: "play",
-    kind: "primary",
-    intro: "The nodes are drained, updated and rebooted one at a time. This console is away while its node reboots.",
-    label: "Start the run",
-    then: refresh,
-  });
+  const running = run && !run.ended_ms && await query("Operation", "show", run.operation);
+  const actions = [running ? cancelButton(running) : startButton(status, refresh)];
+  const subtitle = `Updates ${settings.PatchReboot === "never" ? "" : "and reboots "}the nodes, one at a time.`;
   const shown = (name) => (settings[name] ? h("bdi", settings[name]) : name === "PatchCommand" ? "apt, dnf or zypper" : "None");
   return [
-    pageHeader("Patching", { subtitle: "Updates and reboots the nodes, one at a time.", actions: [start] }),
+    pageHeader("Patching", { subtitle, actions }),
+    status.continuation && unfinishedCard(status, refresh),
     run && reportCard(run),
     cardWith(
       { title: "Schedule", actions: edit("the schedule", () => editSchedule(settings, refresh)) },
