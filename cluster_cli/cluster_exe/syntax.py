@@ -370,7 +370,7 @@ def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers
                 errors.append(f"{each.name} was given twice with different values; give it once.")
     if invocation.args and action == "templates":
         errors.append(f"/templates lists all templates; leave {invocation.name!r} out.")
-    if invocation.args and invocation.has("nodes"):
+    if invocation.args and action == "validate" and invocation.has("nodes"):
         errors.append("/nodes validates machines that are not nodes yet, and takes no names of groups.")
     if errors:
         raise SyntaxProblem(errors[0], spec.name)
