@@ -17,6 +17,7 @@ from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.win32 import Win32
 from clussvc.quorum.membership.fencing import fenced_update, level_name
 from clussvc.state.nodes.fence_levels import device_defect, disabled_devices, fence_levels
@@ -296,8 +297,10 @@ def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
     if node.quarantined_until_ms > wall_ms:
         left_s = (node.quarantined_until_ms - wall_ms) // 1_000 + 1
         notes.append(
-            f"Node {node.name} is in quarantine for another {left_s} s, because it was lost {len(node.losses)} times "
-            f"within {config.quarantine_period_s} s; end it with 'cluster node clear-quarantine {node.name}'"
+            f"Node {node.name} is in quarantine for another {format_duration(1_000 * left_s)}, "
+            f"because it was lost {len(node.losses)} times "
+            f"within {format_duration(1_000 * config.quarantine_period_s)}; "
+            f"end it with 'cluster node clear-quarantine {node.name}'"
         )
     if node.fence_failure:
         notes.append(

@@ -15,6 +15,7 @@ from clussvc.model.facts.groups.candidates import obstacles_of
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
 from clussvc.quorum.recovery import fencing
 from clussvc.quorum.recovery.outage import ExpectedOutage
@@ -32,7 +33,9 @@ _WAIT_REASONS: Final = {
     WaitReason.SET: "set by FailoverDelay",
     WaitReason.CHEAP: "starts quickly",
     WaitReason.COST: "a failover would take about as long",
-    WaitReason.LIMIT: f"detection and delay are limited to {SILENCE_MS_MAX / 1_000:g} s unless FailoverDelay is set",
+    WaitReason.LIMIT: (
+        f"detection and delay are limited to {format_duration(SILENCE_MS_MAX)} unless FailoverDelay is set"
+    ),
     WaitReason.RECOVERY_TIME: "a longer one could miss the RecoveryTime of this or a dependent group",
     WaitReason.SUSPEND_TIMEOUT: "limited by SuspendTimeout",
     WaitReason.NOT_SUSPENDABLE: "the group cannot be suspended now, and would have to restart anyway",
@@ -40,11 +43,6 @@ _WAIT_REASONS: Final = {
     WaitReason.DEPENDENT: "a dependent group has that FailoverDelay",
     WaitReason.INSTANCE: "no other node would start this instance",
 }
-
-
-def seconds(duration_ms: int) -> str:
-    """Format a predicted duration."""
-    return f"{duration_ms / 1000:.1f} s"
 
 
 class Loss:
@@ -153,7 +151,8 @@ class Loss:
             yield f"{resource.name} was started without a readiness check, so the cluster cannot know when it serves"
         for resource in unmeasured_resources(config, group):
             if has_modes(config, resource):
-                yield f"the promotion of {resource.name} counts as {seconds(PROMOTION_MS)} until a move measures it"
+                assumed = format_duration(PROMOTION_MS)
+                yield f"the promotion of {resource.name} counts as {assumed} until a move measures it"
             else:
                 yield f"the start of {resource.name} is unknown until a restart or a move measures it"
         awaits_fence = fencing.failover_awaits_fence(config, node) or exposed_resources(config, group)
@@ -249,9 +248,11 @@ def describe_duration(outage: ExpectedOutage) -> str:
     """Return the words that follow the group's name: how long it would be down, and why."""
     if outage.total_ms is None:
         return f"would not recover by itself: {outage.obstacle}"
-    shown = {name: seconds(part_ms) for name, part_ms in parts_of(outage).items() if round(part_ms / 1000, 1)}
+    shown = {name: format_duration(part_ms) for name, part_ms in parts_of(outage).items() if round(part_ms / 1000, 1)}
     parts = ", ".join(f"{'failover delay' if name == 'wait' else name} {duration}" for name, duration in shown.items())
-    return f"would be down for {'at least' if outage.unknowns else 'about'} {seconds(outage.total_ms)} ({parts})"
+    return (
+        f"would be down for {'at least' if outage.unknowns else 'about'} {format_duration(outage.total_ms)} ({parts})"
+    )
 
 
 def _describe(outage: ExpectedOutage) -> str:
@@ -261,7 +262,7 @@ def _describe(outage: ExpectedOutage) -> str:
     if outage.recovery_time_ms:
         meets = "The known part meets" if outage.unknowns else "That meets"
         verdict = "That misses" if outage.misses_recovery_time else meets
-        text += f" {verdict} its RecoveryTime of {outage.recovery_time_ms / 1000:g} s."
+        text += f" {verdict} its RecoveryTime of {format_duration(outage.recovery_time_ms)}."
     return text
 
 
@@ -286,4 +287,4 @@ def _own_wait(config: Config, group: Group) -> str:
 
 
 def _describe_delay(delay_ms: int, reason: str) -> str:
-    return f"{seconds(delay_ms) if delay_ms else 'none'} ({reason})"
+    return f"{format_duration(delay_ms) if delay_ms else 'none'} ({reason})"

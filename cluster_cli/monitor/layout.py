@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto, unique
 from typing import Any, Final
 
+from clussvc.model.service_log.lines import format_age
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.text import sanitize, width
 
@@ -163,7 +164,7 @@ def _head(data: MonitorData, columns: int, *, rows_max: int) -> list[Row]:
 def _source_lines(data: MonitorData, columns: int) -> Iterator[tuple[str, Style]]:
     """Yield lines that say which node reported the data, its age, and whether that node has quorum."""
     status = data.status
-    age = "now" if data.age_s < FRESH_S else f"{data.age_s:.0f} s ago"
+    age = "now" if data.age_s < FRESH_S else f"{format_age(round(1_000 * data.age_s))} ago"
     sure = status["holds_quorum"] and status["phase"] == "member"
     quorum = "with quorum" if status["holds_quorum"] else "WITHOUT QUORUM, so this may be stale"
     phase = "" if status["phase"] == "member" else f"; it {NodePhase(status['phase']).activity}"

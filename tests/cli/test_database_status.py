@@ -82,8 +82,8 @@ def test_backups_lag_and_clone_progress_are_shown(config):
     config = changed(config, replications(config)[0].replicas[2].resource.name, state=ResourceState.ONLINE_PENDING)
     measured = PRIMARY | {"last_backup_s": 2_800}, LAGGING, {"clone_percent": 42}
     assert line(found := assessed(config, *measured)) == (
-        "NODE1 primary, NODE3 cloning 42%, NODE2 in sync (replay lag 2KiB/3s); synchronous (any 1, strict, "
-        "remote_apply); last backup: 2h ago; archive backlog: 3 files, up to 2min old"
+        "NODE1 primary, NODE3 cloning 42%, NODE2 in sync (replay lag 2KiB/3 s); synchronous (any 1, strict, "
+        "remote_apply); last backup: 2 h ago; archive backlog: 3 files, up to 2 min old"
     )
     names = "replica_clone_ratio", "replica_replay_lag_seconds", "postgresql_last_backup_timestamp_seconds"
     assert [samples(found, each) for each in names] == [[0.42], [3], [2_800]]
@@ -142,7 +142,7 @@ def test_the_status_command_shows_missing_figures_as_unknown(config, access, clu
         ("streaming", 3_000),
         ("unknown", None),
     ]
-    assert all(each in cluster("postgresql", "status", "SQL Replicas") for each in (" 17.4 ", " 2KiB/3s ", "3 files"))
+    assert all(each in cluster("postgresql", "status", "SQL Replicas") for each in (" 17.4 ", " 2KiB/3 s ", "3 files"))
 
 
 def test_the_guarantee_with_same_site_is_limited_to_the_site(config, cluster):

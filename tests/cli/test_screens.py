@@ -77,7 +77,7 @@ def shown(output: str, directory: Path) -> list[str]:
     text = output.replace(str(directory), "FOLDER")
     text = re.sub(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "IDENTIFIER", text)
     text = re.sub(r"(Current time +=) [-0-9: ]{19}", r"\1 NOW", text)
-    text = re.sub(r"(\(|State: .* for )[0-9.]+(?:s|min|h|d)( ago\)|$)", r"\1AGE\2", text, flags=re.MULTILINE)
+    text = re.sub(r"(\(|State: .* for )[0-9.]+ (?:s|min|h|d)( ago\)|$)", r"\1AGE\2", text, flags=re.MULTILINE)
     return text.rstrip("\n").split("\n") if text.strip("\n") else []
 
 

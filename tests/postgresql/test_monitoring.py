@@ -134,7 +134,7 @@ def test_a_delayed_replica_is_healthy_and_serves_no_readers(database):
     wait_until(lambda: answer(database, 3, "replica") == 503, "the check fails")
     wait_until(lambda: read(database, "show primary_slot_name") not in ("", "clussvc_node3"), "the readers have left")
     assert report(database)["health"] == "ok"
-    assert "delayed by 3600 s" in cluster(database, "postgresql", "status", "SQL")
+    assert "delayed by 60 min" in cluster(database, "postgresql", "status", "SQL")
 
 
 def test_the_progress_of_a_clone_is_shown_on_other_nodes(database):

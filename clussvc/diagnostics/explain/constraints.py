@@ -9,6 +9,7 @@ from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.model.facts.groups.constraints import PROVIDER_STATES
 from clussvc.model.objects.groups import Group
 from clussvc.model.properties.constants import DEFAULT_PRIORITY
+from clussvc.model.service_log.lines import format_duration
 from clussvc.state.constraints.capacity import CLASS_PREFIX, demand
 from clussvc.state.constraints.dependencies import dependents, providers
 from clussvc.state.sharing.ports import contested_ports, groups_with_port
@@ -26,7 +27,7 @@ def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterato
     if group.node_conditions:
         yield f"It runs only on nodes where {' and '.join(group.node_conditions)}."
     if (moves := recent_moves(group, now_ms)) > 1:
-        yield f"It has moved {moves} times in the last {PERIOD_MS // 60_000} minutes for a dependency or a condition."
+        yield f"It has moved {moves} times in the last {format_duration(PERIOD_MS)} for a dependency or a condition."
     if group.failover_follows:
         yield f"In a failover it goes to the node of {group.failover_follows} if it can."
     used, priority = demand(config, group), outlook.precedence.priority(group)

@@ -46,6 +46,7 @@ from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group, failovers_in_pe
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.service_log.lines import format_duration, format_remaining
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
@@ -238,7 +239,11 @@ def _policies(
     if group.halted:
         yield f"It failed over too often and is kept offline; {_retry_text(config, allowance, now_ms)}."
     if group.failover is not None:
-        waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
+        waits = (
+            ""
+            if due or allowance.due_ms is None
+            else f"; it is delayed for {format_remaining(allowance.due_ms - now_ms)}"
+        )
         yield f"A failover was requested: {group.failover.because}{waits}."
     has_delay = group.failover_delay_s not in (0, MEASURED_DELAY)
     if group.failover_delay_s and group.owned is not None and is_wanted(config, group):
@@ -249,7 +254,7 @@ def _policies(
     if has_delay or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
         limit_ms = suspension_limit_ms(config, group)
         yield (
-            f"Suspension: it is terminated after {_seconds(limit_ms)}."
+            f"Suspension: it is terminated after {format_remaining(limit_ms)}."
             if limit_ms
             else "Suspension: off (SuspendTimeout is 0), so it restarts whenever its owner loses the lease."
         )
@@ -290,10 +295,6 @@ def _retry_text(config: Config, allowance: FailoverAllowance, now_ms: int) -> st
     return f"it will be retried at {clock_text(config, allowance.due_ms)}"
 
 
-def _seconds(ms: int) -> str:
-    return f"{-(-ms // 1000)} s"
-
-
 def _is_held_away(config: Config, group: Group) -> bool:
     """Return whether a manual move keeps the group from failing back to a node that it prefers."""
     node = group.move.to if group.move is not None else group.owner
@@ -309,9 +310,8 @@ def _failback_text(config: Config, group: Group) -> str:
     always = start < 0 or end < 0 or start == end
     when = "" if always else f"between {start:02}:00 and {end:02}:00, "
     if group.failback_delay_s:
-        when += (
-            f"when a more preferred owner has been up for {group.failback_delay_s} s (longer after repeated failures)"
-        )
+        delay = format_duration(1_000 * group.failback_delay_s)
+        when += f"when a more preferred owner has been up for {delay} (longer after repeated failures)"
     else:
         when += "as soon as a more preferred owner comes up"
     manual = "; suspended, because an administrator moved the group" if _is_held_away(config, group) else ""

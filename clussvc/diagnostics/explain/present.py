@@ -29,7 +29,7 @@ from clussvc.model.objects.groups import Group, failback_window_open
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Level, Problem
-from clussvc.model.service_log.lines import format_duration, format_time
+from clussvc.model.service_log.lines import format_duration, format_remaining, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.phrases import failure_lines
@@ -195,7 +195,7 @@ def _failback_wait(config: Config, group: Group, resources: list[Resource], now_
         broken = group.halted or group.failover or any(each.state is ResourceState.FAILED for each in resources)
         return "a failed group does not fail back" if broken else "a dependent group cannot move now"
     if planned.opens_ms is not None and failback_window_open(group, local_hour(config, now_ms)):
-        return f"that node must stay healthy for another {-((now_ms - planned.opens_ms) // 1000)} s"
+        return f"that node must stay healthy for another {format_remaining(planned.opens_ms - now_ms)}"
     if planned.opens_ms is not None:
         return f"its failback window opens only at {group.failback_window_start_h:02}:00"
     return "it fails back only after that node has been up for long enough (FailbackDelay)"

@@ -10,6 +10,7 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Problem
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.suggestions import advice
 from clussvc.quorum.recovery.fencing import patience_ms
 from clussvc.state.nodes.fence_levels import device_defect, fence_levels
@@ -75,5 +76,5 @@ def self_fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
 
 
 def _describe_wait(config: Config, node: Node) -> str:
-    wait = f"fencing begins after {patience_ms(config, node.id) / 1000:.0f} s without a heartbeat"
+    wait = f"fencing begins after {format_duration(patience_ms(config, node.id))} without a heartbeat"
     return f"{wait}, and the groups of {node.name} fail over only after that" if node.up else wait

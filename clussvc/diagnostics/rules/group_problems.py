@@ -40,6 +40,7 @@ from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code
 from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
+from clussvc.model.service_log.lines import format_duration, format_remaining
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.phrases import as_sentence
@@ -236,7 +237,8 @@ def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
         left_s = patience_s - (snapshot.now_ms - since_ms) // 1_000
         if left_s > 0 and patience_s > config.fencing_delay_s:
             return problem(
-                cause=f"its owner {owner} is silent, and is fenced when its groups stop waiting, in about {left_s} s",
+                cause=f"its owner {owner} is silent, and is fenced when its groups stop waiting, "
+                f"in about {format_duration(1_000 * left_s)}",
                 since_ms=since_ms,
                 next_step=advice("To end the wait:", "group move", group=_leader(config, group).name),
             )
@@ -342,7 +344,7 @@ def _awaiting_owner(snapshot: Snapshot, group: Group) -> Problem:
         code="no-owner",
         health=Health.UNKNOWN,
         summary=f"{declared_name(config, group)} waits for {owner.name}",
-        cause=f"unless that node returns, it fails over in about {-(-left_ms // 1_000)} s (FailoverDelay)",
+        cause=f"unless that node returns, it fails over in about {format_remaining(left_ms)} (FailoverDelay)",
         since_ms=owner.down_ms,
         next_step=advice("To start it on another node now:", "group move", group=_leader(config, group).name),
     )

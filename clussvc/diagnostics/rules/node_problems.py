@@ -23,7 +23,7 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import InterfaceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.phrases import joined
@@ -174,7 +174,7 @@ def _expiring_quorum(snapshot: Snapshot) -> Iterator[Problem]:
         node=name,
         since_ms=max(each.down_ms for each in stopped),
         code="quorum-expires",
-        summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs "
+        summary=f"{name} loses quorum within {format_duration(view.quorum_lease_ms)} and then runs "
         + describe_running(config, view),
         cause="; ".join(
             [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(snapshot, stopped)]
@@ -315,7 +315,7 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
     elif is_excluded(node, snapshot.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
-        step = f"It rejoins by itself within about {PROBATION_MS_MAX // 1000} s of the repair."
+        step = f"It rejoins by itself within about {format_duration(PROBATION_MS_MAX)} of the repair."
         step = f"Repair its links. {step}" if links else step
     elif outside := running_outside(node, snapshot.view):
         code, summary, cause = "node-down", "is running, but is not a member", "it cannot write its data directory"

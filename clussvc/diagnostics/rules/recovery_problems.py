@@ -9,7 +9,6 @@ from clussvc.diagnostics.prediction import (
     expected_outages,
     groups_with_recovery_time,
     parts_of,
-    seconds,
 )
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
@@ -17,6 +16,7 @@ from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import READINESS_CHECK
 from clussvc.quorum.recovery.fencing import failover_awaits_fence, fencing_delay_ms
@@ -41,7 +41,7 @@ def recovery_problems(snapshot: Snapshot) -> Iterator[Problem]:
     config = snapshot.config
     for key, outage in expected_outages(config, groups_with_recovery_time(config), snapshot.now_ms).items():
         group = config.groups[key]
-        declared = f"its RecoveryTime of {group.recovery_time_ms / 1000:g} s"
+        declared = f"its RecoveryTime of {format_duration(group.recovery_time_ms)}"
         if outage.misses_recovery_time:
             yield of_group(config, group)(
                 code="recovery-time-missed",
@@ -89,7 +89,7 @@ def wait_findings(snapshot: Snapshot) -> Iterator[Problem]:
 def _cut_short(group: Group, node: str, common_ms: int) -> Problem:
     return _about(group).warning(
         "wait-cut-short",
-        f"{group.name} would wait only {seconds(common_ms)} for {node}",
+        f"{group.name} would wait only {format_duration(common_ms)} for {node}",
         f"Give the groups on {node} the same FailoverDelay, or keep those that cannot wait on another node.",
         cause=f"with required fencing, the shortest FailoverDelay on {node} applies to all its groups",
     )

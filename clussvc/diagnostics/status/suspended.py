@@ -10,6 +10,7 @@ from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.view import LiveView, SuspensionView
 from clussvc.state.result import declared_name
 
@@ -36,4 +37,4 @@ def suspension_sentence(config: Config, group: Group, view: LiveView) -> str:
 
 def describe_suspension(suspension: SuspensionView) -> str:
     """Return the duration and cause of a suspension as a clause."""
-    return f"it has been suspended for {suspension.duration_ms / 1000:.1f} s, because {suspension.cause}"
+    return f"it has been suspended for {format_duration(suspension.duration_ms)}, because {suspension.cause}"

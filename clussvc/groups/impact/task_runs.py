@@ -11,8 +11,8 @@ from clussvc.model.ids import GroupId
 from clussvc.model.index import index_of
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import TASK_RUNNING, TASK_TYPE, Outcome, TaskRecord, TaskRun, stop_wait_ms
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
-from clussvc.model.user_input import units
 from clussvc.state.updates import MoveGroup, StopNode, Update, flattened
 
 
@@ -63,14 +63,12 @@ def stop_caution(task: Resource, now_ms: int, *, is_shutdown: bool = False) -> C
     fate = "is interrupted, and starts again with the task" if repeats else "is interrupted and not repeated"
     if not wait_ms:
         return Caution(code=TASK_RUNNING, text=f"Task {task.name} is running. Its StopTimeout is 0, so the run {fate}.")
-    text = (
-        f"Task {task.name} is running. Its stop waits up to {units.exact(wait_ms, 'ms')}, after which the run {fate}."
-    )
+    text = f"Task {task.name} is running. Its stop waits up to {format_duration(wait_ms)}, after which the run {fate}."
     runs = TaskRecord.of(task.private).runs
     usual_ms = next((run.duration_ms for run in runs if run.outcome is Outcome.SUCCEEDED), None)
     if not repeats and usual_ms is None and "StopTimeout" not in task.private:
         return Caution(code=TASK_RUNNING, text=f"{text} Wait for this run, or set its StopTimeout.", risky=True)
     if repeats or usual_ms is None or runs[0].started_ms + usual_ms <= now_ms + wait_ms:
         return Caution(code=TASK_RUNNING, text=text)
-    text += f" Its last success took {units.rounded(usual_ms, 'ms')}, so wait for this run or raise its StopTimeout."
+    text += f" Its last success took {format_duration(usual_ms)}, so wait for this run or raise its StopTimeout."
     return Caution(code=TASK_RUNNING, text=text, risky=True)

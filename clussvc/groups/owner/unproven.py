@@ -18,6 +18,7 @@ from clussvc.groups.resources.state_machine import STABLE_AFTER_MS, LocalResourc
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.dependency import blocked_by
 
@@ -82,6 +83,7 @@ def describe_unproven(resource: Resource) -> str:
     if not resource.unproven or resource.state is not ResourceState.FAILED or not resource.failures:
         return ""
     return (
-        f"{resource.name} is new or changed and has not yet run for {STABLE_AFTER_MS // 1000} s, so its failure causes "
+        f"{resource.name} is new or changed and has not yet run for {format_duration(STABLE_AFTER_MS)}, "
+        f"so its failure causes "
         "no failover while other resources of its group serve clients."
     )

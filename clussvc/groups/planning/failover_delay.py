@@ -14,6 +14,7 @@ from clussvc.model.facts.groups.waits import AwaitsOwner
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group, failover_delay_ms
 from clussvc.model.objects.nodes import Node
+from clussvc.model.service_log.lines import format_duration
 from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.state.constraints.dependencies import named
 
@@ -23,7 +24,7 @@ READMISSION_MS = 2_000
 
 def describe_delay(group: Group) -> str:
     """Return the group's FailoverDelay in effect, such as ``20 s``."""
-    return f"{round(failover_delay_ms(group) / 1000, 1):g} s"
+    return format_duration(failover_delay_ms(group))
 
 
 def describe_wait(config: Config, group: Group) -> str:

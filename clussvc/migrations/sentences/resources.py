@@ -11,7 +11,6 @@ from clussvc.migrations.sentences.sentence import Read, Sentence, Wording, Write
 from clussvc.model.facts.fact import Fact
 from clussvc.model.facts.resources import causes, details, events, readiness, restarts, suspension
 from clussvc.model.records import Record
-from clussvc.model.service_log.lines import format_duration
 
 READINESS_PROBLEM: Final = "readiness-problem"
 """The place of one problem in a node's reply to a readiness check."""
@@ -44,6 +43,16 @@ def _ms(seconds: str | None) -> int:
     return round(1_000 * float(seconds or 0))
 
 
+def _period_text(ms: int) -> str:
+    for unit in ("days", "h", "min"):
+        size_ms = _UNITS_MS[unit]
+        if ms >= 10 * size_ms:
+            return f"{ms // size_ms} {unit}"
+        if ms >= 2 * size_ms:
+            return f"{10 * ms // size_ms / 10:g} {unit}"
+    return f"{max(ms, 0) / 1000:.1f} s"
+
+
 def _counted(fact: type[Fact], ending: str) -> _Pattern:
     """A restart decision that begins with the number of restarts."""
     has_pause = fact is restarts.RestartInPlace
@@ -53,9 +62,7 @@ def _counted(fact: type[Fact], ending: str) -> _Pattern:
         return {**counts, "pause_ms": _ms(pause)} if has_pause else counts
 
     def text(decision: Any, _: Write) -> str:
-        window = (
-            f"{decision.used} of {decision.threshold} restarts used in the last {format_duration(decision.period_ms)}"
-        )
+        window = f"{decision.used} of {decision.threshold} restarts used in the last {_period_text(decision.period_ms)}"
         pause = f" after a pause of {round(decision.pause_ms / 1000, 1):g} s" if has_pause and decision.pause_ms else ""
         return f"{window}{ending}{pause}"
 

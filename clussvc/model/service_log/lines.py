@@ -40,6 +40,11 @@ class LogLine:
         return found
 
     @property
+    def is_caught_up(self) -> bool:
+        """Whether this is an event that the node had missed. Its time is the event's, and not from the node's clock."""
+        return _is_caught_up(self.rest)
+
+    @property
     def message(self) -> str:
         """The human-readable text of the line, or else the name of its event as words."""
         fields, words = self.fields, re.sub(r"[._-]", " ", self.event).capitalize()
@@ -68,8 +73,14 @@ def parse_log_lines(node: str, answer: Mapping[str, Any]) -> Iterator[LogLine]:
     for text in answer.get("lines", ()):
         with contextlib.suppress(ValueError):
             stamp, level, event, rest = text.split(None, 3)
-            at_ms = round(datetime.fromisoformat(stamp).timestamp() * 1000) - answer["ahead_ms"]
+            at_ms = round(datetime.fromisoformat(stamp).timestamp() * 1000)
+            if not _is_caught_up(rest):
+                at_ms -= answer["ahead_ms"]
             yield LogLine(at_ms=at_ms, node=node, level=level, event=event, rest=rest)
+
+
+def _is_caught_up(rest: str) -> bool:
+    return rest.endswith("Z") and rest.rpartition(" ")[2].startswith("logged=")
 
 
 def stamp(at_ms: int) -> str:
@@ -83,10 +94,22 @@ def format_time(at_ms: int) -> str:
 
 
 def format_duration(ms: int) -> str:
-    """Format a duration for use in a sentence."""
-    for unit, size_ms in (("days", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
+    """Format a duration for people. ``duration`` in the console's ``core/format.js`` gives the same text."""
+    for unit, size_ms in (("d", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
         if ms >= 10 * size_ms:
             return f"{ms // size_ms} {unit}"
         if ms >= 2 * size_ms:
             return f"{10 * ms // size_ms / 10:g} {unit}"
-    return f"{max(ms, 0) / 1000:.1f} s"
+    if 0 < ms < 100:
+        return f"{ms} ms"
+    return f"{(max(ms, 0) + 50) // 100 / 10:g} s"
+
+
+def format_age(ms: int) -> str:
+    """Format the time since something, in whole seconds. ``age`` in ``core/format.js`` gives the same text."""
+    return format_duration(ms // 1_000 * 1_000)
+
+
+def format_remaining(ms: int) -> str:
+    """Format the time until something, rounded up to whole seconds."""
+    return format_duration(-(-ms // 1_000) * 1_000)

@@ -81,7 +81,10 @@ def exact(number: int, unit: str) -> str:
 
 
 def rounded(number: int, unit: str) -> str:
-    """Format a measured duration or size in the largest unit that it reaches, with at most one decimal."""
+    """Format a size or a typed duration in the largest unit that it reaches, with at most one decimal.
+
+    A duration that is only read is formatted by ``format_duration``.
+    """
     factors = _TIME if unit in _TIME else _SIZE
     total = number * factors[unit]
     name = next((name for name, factor in factors.items() if total >= factor), unit)

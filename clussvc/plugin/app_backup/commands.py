@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.resources.data.restore_tests import Result, time_text
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.suggestions import command
-from clussvc.model.user_input import units
 from clussvc.plugin.app_backup import requests, settings
 from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.actions import Action, console_actions
@@ -97,7 +97,7 @@ def test_restore(session: Session, group: str) -> Screen:
 
     def outcome(row: Row) -> Screen:
         result = row["result"]
-        duration = units.rounded(result["duration_ms"], "ms")
+        duration = format_duration(result["duration_ms"])
         text = f"The restore test of {result['group']} passed: backup {result['backup']} was restored in {duration}."
         return Screen(text=text, data=result)
 

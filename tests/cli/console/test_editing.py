@@ -274,4 +274,4 @@ def test_a_group_shows_its_expected_outage(console, page):
     console.command("group", "SLOW", "/prop", "FailoverDelay=20", "RecoveryTime=10s")
     page.evaluate("location.hash = '#group=SLOW&tab=availability'")
 
-    expect_text(page, re.compile("At least 20.8 s.*Wait for the owner20.0 s.*10 s, missed"))
+    expect_text(page, re.compile("At least 20.8 s.*Wait for the owner20 s.*10 s, missed"))

@@ -42,7 +42,8 @@ def service(cluster, name, kind, *values):
 def downtime_s(group, explanation):
     """Return the shortest and the longest downtime that an explanation allows."""
     print(explanation)
-    match = re.search(rf"{group} was down for (up to |between ([\d.]+) and )?([\d.]+) s", explanation)
+    in_seconds = re.sub(r"\b(\d+) ms\b", lambda short: f"{int(short[1]) / 1_000} s", explanation)
+    match = re.search(rf"{group} was down for (up to |between ([\d.]+)(?: s)? and )?([\d.]+) s", in_seconds)
     assert match, explanation
     return float(match[2] or 0 if match[1] else match[3]), float(match[3])
 

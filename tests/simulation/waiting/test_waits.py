@@ -202,7 +202,7 @@ def test_a_recovery_time_covers_the_node_of_a_provider(world):
     start_group(world, "db", 5_000)
     dependent = start_group(world, "app", 500, on="n2")
     configure(world, dependent, FirmDependencies=("db",))
-    assert "Without n1, it would be down for about 11.0 s" in predicted(world, dependent).text
+    assert "Without n1, it would be down for about 11 s" in predicted(world, dependent).text
     configure(world, dependent, RecoveryTime=3_000)
 
     outage = predicted(world, dependent)

@@ -7,8 +7,7 @@ from typing import Final
 
 from clussvc.model.facts.fact import Fact, Text
 from clussvc.model.facts.groups.reasons import explained
-from clussvc.model.facts.groups.waits import whole_seconds
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.service_log.lines import format_duration, format_remaining, format_time
 from clussvc.model.suggestions import command
 
 RULED_OUT_MAX: Final = 6
@@ -210,9 +209,9 @@ class CandidateMustSettle(Fact, code="candidate-must-settle"):
     period_ms: int = 0
 
     def wording(self) -> str:
-        clause = f"{self.node} must stay healthy for another {whole_seconds(self.left_ms)}"
+        clause = f"{self.node} must stay healthy for another {format_remaining(self.left_ms)}"
         return (
-            f"it has moved {self.moves} times in {self.period_ms // 60_000} minutes, so {clause}"
+            f"it has moved {self.moves} times in {format_duration(self.period_ms)}, so {clause}"
             if self.moves
             else clause
         )
@@ -226,7 +225,7 @@ class FailedOnCandidate(Fact, code="failed-on-candidate"):
     left_ms: int
 
     def wording(self) -> str:
-        return f"{self.resource} has failed on {self.node}, and avoids it for another {whole_seconds(self.left_ms)}"
+        return f"{self.resource} has failed on {self.node}, and avoids it for another {format_remaining(self.left_ms)}"
 
 
 class MoreRuledOut(Fact, code="more-ruled-out"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from clussvc.model.facts.changes.audit import Attributed
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_duration
 
 
 class Explained(Fact, code="explained"):
@@ -260,7 +261,7 @@ class StartOverdue(Fact, code="start-overdue"):
     limit_ms: int
 
     def wording(self) -> str:
-        return f"{self.node} did not start it within {self.limit_ms // 1000} s"
+        return f"{self.node} did not start it within {format_duration(self.limit_ms)}"
 
 
 class PreviousOwner(Fact, code="previous-owner"):
@@ -305,7 +306,7 @@ class WaitedForOwner(Fact, code="waited-for-owner"):
     delay_ms: int
 
     def wording(self) -> str:
-        return f"it has waited {round(self.delay_ms / 1000, 1):g} s for {self.node} (FailoverDelay)"
+        return f"it has waited {format_duration(self.delay_ms)} for {self.node} (FailoverDelay)"
 
 
 class PromotionWouldWait(Fact, code="promotion-would-wait"):

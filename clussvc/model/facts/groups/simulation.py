@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
 from clussvc.model.facts.groups.events import GroupEvent
-from clussvc.model.facts.groups.waits import whole_seconds
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.service_log.lines import format_remaining, format_time
 
 
 class NodeWouldGoDown(Fact, code="node-would-go-down"):
@@ -159,7 +158,7 @@ class FailoverWouldWait(Fact, code="failover-would-wait"):
     left_ms: int
 
     def wording(self) -> str:
-        return f"The next failover would be delayed for {whole_seconds(self.left_ms)}."
+        return f"The next failover would be delayed for {format_remaining(self.left_ms)}."
 
 
 class GroupOutcome(Fact, code="group-outcome"):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_age, format_duration, format_remaining
 
 
 class AwaitsOwner(Fact, code="awaits-owner"):
@@ -13,7 +14,7 @@ class AwaitsOwner(Fact, code="awaits-owner"):
     can_be_moved: bool = False
 
     def wording(self) -> str:
-        clause = f"it waits up to {round(self.delay_ms / 1000, 1):g} s for {self.node} to return (FailoverDelay)"
+        clause = f"it waits up to {format_duration(self.delay_ms)} for {self.node} to return (FailoverDelay)"
         return f"{clause}, or until it is moved by hand" if self.can_be_moved else clause
 
 
@@ -53,7 +54,7 @@ class AwaitsSoftProvider(Fact, code="awaits-soft-provider"):
     limit_ms: int
 
     def wording(self) -> str:
-        return f"it waits up to {self.limit_ms // 60_000} minutes for {self.provider} to come online"
+        return f"it waits up to {format_duration(self.limit_ms)} for {self.provider} to come online"
 
 
 class AwaitsMove(Fact, code="awaits-move"):
@@ -134,7 +135,7 @@ class FailbackAfterNetworkLoss(Fact, code="failback-after-network-loss"):
     left_ms: int
 
     def wording(self) -> str:
-        return f"after a network failure, failback waits another {whole_seconds(self.left_ms)}"
+        return f"after a network failure, failback waits another {format_remaining(self.left_ms)}"
 
 
 class FailbackTargetIsNew(Fact, code="failback-target-is-new"):
@@ -146,9 +147,9 @@ class FailbackTargetIsNew(Fact, code="failback-target-is-new"):
     left_ms: int
 
     def wording(self) -> str:
-        up = f"has been up for only {self.up_ms // 1000} s" if self.up_ms >= 1000 else "has only just come up"
+        up = f"has been up for only {format_age(self.up_ms)}" if self.up_ms >= 1000 else "has only just come up"
         lost = f" and has failed {self.losses} times recently" if self.losses > 1 else ""
-        return f"{self.node} {up}{lost}; failback waits another {whole_seconds(self.left_ms)}"
+        return f"{self.node} {up}{lost}; failback waits another {format_remaining(self.left_ms)}"
 
 
 class FailbackTargetUnreachable(Fact, code="failback-target-unreachable"):
@@ -158,8 +159,3 @@ class FailbackTargetUnreachable(Fact, code="failback-target-unreachable"):
 
     def wording(self) -> str:
         return f"failback to {self.node} waits, because its heartbeats are missing"
-
-
-def whole_seconds(duration_ms: int) -> str:
-    """Format a remaining time, rounded up."""
-    return f"{-(-duration_ms // 1000)} s"

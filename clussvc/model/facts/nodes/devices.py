@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_age
 
 FORCE_QUORUM_HINT: Final = "force quorum with 'cluster node start NODE --force-quorum NODE,...'"
 """The remedy of last resort, for messages about a disk that no node can use."""
@@ -35,7 +36,7 @@ class WitnessHangs(Fact, code="witness-hangs"):
     waited_ms: int
 
     def wording(self) -> str:
-        return f"{self.path} has not responded for {self.waited_ms // 1000} s"
+        return f"{self.path} has not responded for {format_age(self.waited_ms)}"
 
 
 class WitnessLostDecision(Fact, code="witness-lost-decision"):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
-from clussvc.model.service_log.lines import format_duration
+from clussvc.model.service_log.lines import format_age, format_duration
 
 
 class Silence(Fact):
@@ -38,7 +38,7 @@ class RestartStuck(Silence, code="restart-stuck"):
     may_have_begun_earlier: bool = True
 
     def wording(self) -> str:
-        age = format_duration(self.silent_ms)
+        age = format_age(self.silent_ms)
         return f"its service was restarted {age} ago and has not rejoined; see the service log of {self.node}"
 
 

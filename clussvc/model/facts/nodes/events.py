@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_age, format_duration
 
 
 class NodeIsUp(Fact, code="node.up"):
@@ -94,7 +95,7 @@ class NodeQuarantined(Fact, code="node.quarantined"):
     duration_ms: int
 
     def wording(self) -> str:
-        return f"Node {self.node} is quarantined for {self.duration_ms // 1000} s."
+        return f"Node {self.node} is quarantined for {format_age(self.duration_ms)}."
 
 
 class FailedTooOften(Fact, code="failed-too-often"):
@@ -104,7 +105,7 @@ class FailedTooOften(Fact, code="failed-too-often"):
     period_ms: int
 
     def wording(self) -> str:
-        return f"it failed {self.failures} times within {self.period_ms // 1000} s"
+        return f"it failed {self.failures} times within {format_duration(self.period_ms)}"
 
 
 class QuarantineCleared(Fact, code="node.quarantine-cleared"):

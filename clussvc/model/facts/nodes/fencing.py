@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.model.facts.changes.audit import Attributed
 from clussvc.model.facts.fact import Fact, Output, Text
 from clussvc.model.facts.nodes.down import ConfirmedDown, HeartbeatTimeout, Silence
-from clussvc.model.service_log.lines import format_duration
+from clussvc.model.service_log.lines import format_duration, format_remaining
 
 
 class UnreachableBeforeFence(HeartbeatTimeout, code="unreachable-before-fence"):
@@ -162,7 +162,7 @@ class TieFenceDue(Fact, code="tie-fence-due"):
     due_ms: int
 
     def wording(self) -> str:
-        return f"{self.peer} is unreachable and will be fenced in {(self.due_ms + 999) // 1_000} s"
+        return f"{self.peer} is unreachable and will be fenced in {format_remaining(self.due_ms)}"
 
 
 class TieFenceRunning(Fact, code="tie-fence-running"):

@@ -183,4 +183,4 @@ class InterruptionsExpired(Fact, code="interruptions-expired"):
     quiet_ms: int
 
     def wording(self) -> str:
-        return f"it has neither stalled nor lost its lease for {self.quiet_ms // 3_600_000} h"
+        return f"it has neither stalled nor lost its lease for {format_duration(self.quiet_ms)}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.phrases import joined
 
@@ -128,7 +129,7 @@ class ReplayStalled(Fact, code="replay-stalled"):
     def wording(self) -> str:
         return (
             f"readers on {self.node} see old data, and a promotion there would be slow. Its replica has not replayed"
-            f" writes that it received more than {self.limit_ms // 1000} s ago. {self.advice}"
+            f" writes that it received more than {format_duration(self.limit_ms)} ago. {self.advice}"
         )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact
+from clussvc.model.service_log.lines import format_duration
 
 
 class Exclusion(Fact):
@@ -22,7 +23,7 @@ class Delayed(Exclusion, code="replica-delayed"):
     delay_ms: int
 
     def label(self) -> str:
-        return f"delayed by {self.delay_ms // 1000} s"
+        return f"delayed by {format_duration(self.delay_ms)}"
 
 
 class NeverPromoted(Exclusion, code="replica-never-promoted"):

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from clussvc.model.facts.fact import Fact, Text
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.user_input.phrases import joined
 
 TIME_STEP_MS: Final = 100
@@ -116,7 +117,7 @@ class ReplicaLag(Fact, code="replica-lag"):
     def wording(self) -> str:
         parts = [self._lag(), self.exclusion]
         if self.backlog_ms:
-            parts.append(f"needs about {self.backlog_ms / 1000:.1f} s to replay its backlog")
+            parts.append(f"needs about {format_duration(self.backlog_ms)} to replay its backlog")
         return joined(filter(None, parts))
 
     def _lag(self) -> str:
@@ -124,7 +125,7 @@ class ReplicaLag(Fact, code="replica-lag"):
             return f"{self.connection}, and will fall behind at the next write"
         if not self.lag_bytes:
             return f"{self.connection}, with no lag"
-        age = f" and {self.lag_ms / 1000:.1f} s" if self.lag_ms else ""
+        age = f" and {format_duration(self.lag_ms)}" if self.lag_ms else ""
         return f"{self.connection}, {self.lag_bytes:,} bytes{age} behind{' in replay' if self.is_replay_late else ''}"
 
 

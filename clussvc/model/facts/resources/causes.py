@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Output, Text
+from clussvc.model.service_log.lines import format_duration
 
 
 class WithOutput(Fact, code="with-output"):
@@ -236,7 +237,7 @@ class CheckNeverPassed(Fact, code="program-check-never-passed"):
     error: Output
 
     def wording(self) -> str:
-        return f"its {self.check} did not pass within {self.limit_ms / 1000:g} s ({self.error})"
+        return f"its {self.check} did not pass within {format_duration(self.limit_ms)} ({self.error})"
 
 
 class CheckUnanswered(Fact, code="check-unanswered"):

@@ -7,6 +7,7 @@ from typing import Final
 from clussvc.model.facts.fact import Fact, Text
 from clussvc.model.facts.resources.details import CrashLoop
 from clussvc.model.facts.resources.failures import cause_of, failure_in
+from clussvc.model.service_log.lines import format_duration
 
 LATE_MS: Final = 1_000
 """The event of a failure mentions its age if it is reported at least this late."""
@@ -71,7 +72,7 @@ class FailureHandled(Fact, code="failure-handled"):
     late_ms: int = 0
 
     def wording(self) -> str:
-        late = f"reported {self.late_ms / 1000:.0f} s later" if self.late_ms >= LATE_MS else ""
+        late = f"reported {format_duration(self.late_ms)} later" if self.late_ms >= LATE_MS else ""
         return "; ".join(part for part in (self.failure.rstrip("."), self.decision, late) if part)
 
 

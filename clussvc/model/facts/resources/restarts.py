@@ -16,7 +16,7 @@ class RestartInPlace(Fact, code="restart-in-place"):
     pause_ms: int = 0
 
     def wording(self) -> str:
-        pause = f" after a pause of {round(self.pause_ms / 1000, 1):g} s" if self.pause_ms else ""
+        pause = f" after a pause of {format_duration(self.pause_ms)}" if self.pause_ms else ""
         count = f"restart {self.used + 1} of {self.threshold} within {format_duration(self.period_ms)}"
         return f"the resource is restarted in place{pause} ({count})"
 

@@ -10,7 +10,7 @@ from typing import Any, Final, Literal
 
 from clussvc.model.resources.resource_type import PropertyInfo
 from clussvc.model.resources.traits import ObjectKind
-from clussvc.model.user_input import units
+from clussvc.model.service_log.lines import format_duration
 
 SCHEDULE: Final = "RestoreTestSchedule"
 RECORD: Final = "State.RestoreTest"
@@ -85,7 +85,7 @@ class Result:
         """What it restored, or why it did not."""
         if self.outcome != "passed":
             return self.reason
-        duration = units.rounded(self.duration_ms, "ms")
+        duration = format_duration(self.duration_ms)
         return f"{self.node} restored {self.backup} up to {time_text(self.reached_s)} in {duration}"
 
 

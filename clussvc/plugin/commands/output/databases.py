@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from clussvc.model.service_log.lines import format_age, format_duration
 from clussvc.model.user_input import units
 
 Data = Mapping[str, Any]
@@ -19,7 +20,7 @@ def amount(size: int | None, time_ms: int | None) -> str:
     """Format a lag in bytes and in time."""
     if not size:
         return "" if size is None else "0"
-    return units.rounded(size, "B") + (f"/{units.rounded(time_ms, 'ms')}" if time_ms else "")
+    return units.rounded(size, "B") + (f"/{format_duration(time_ms)}" if time_ms else "")
 
 
 def state(node: Data) -> str:
@@ -29,7 +30,7 @@ def state(node: Data) -> str:
 
 def age(database: Data, key: str) -> str:
     """Format how long ago a backup was taken. It is empty if that is unknown."""
-    return f"{units.rounded(max(database['at_ms'] // 1000 - database[key], 0), 's')} ago" if database[key] else ""
+    return f"{format_age(database['at_ms'] - 1_000 * database[key])} ago" if database[key] else ""
 
 
 def last_backup(database: Data) -> str:
@@ -54,7 +55,7 @@ def backlog(database: Data) -> str:
     """Describe the WAL that waits for the archive. It is empty if no node reports it."""
     if not (files := database["archive_backlog"]):
         return "" if files is None else "none"
-    oldest = units.rounded(database["archive_backlog_age_s"] or 0, "s")
+    oldest = format_age(1_000 * (database["archive_backlog_age_s"] or 0))
     return f"1 file, {oldest} old" if files == 1 else f"{files} files, up to {oldest} old"
 
 

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.model.user_input import units
+from clussvc.model.service_log.lines import format_age
 from clussvc.model.user_input.phrases import failure_lines
 from clussvc.model.user_input.text import width
 from clussvc.plugin.commands.output.layout import Paint, cell, shortened
@@ -79,4 +79,4 @@ def wrapped(text: str, columns: int | None, lines_max: int = UNLIMITED) -> list[
 
 
 def age_of(one: Data, now_ms: int) -> str:
-    return units.rounded(max(now_ms - one["since_ms"], 0) // 1_000, "s")
+    return format_age(now_ms - one["since_ms"])

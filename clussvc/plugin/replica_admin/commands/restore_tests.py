@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.resources.data.restore_tests import NEVER, SCHEDULE, time_text
-from clussvc.model.user_input import units
+from clussvc.model.service_log.lines import format_duration
 from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.cards import Card, Cell, group_cards
 from clussvc.plugin.commands.declaration import argument, change, option
@@ -85,7 +85,7 @@ def restore_tests(session: Session, group: str) -> Iterator[Card]:
     passed = status["passed"]
     if passed:
         facts.append(("Last success", Cell(time_text(passed["started_s"]), f"{passed['backup']} on {passed['node']}")))
-        facts.append(("Duration", units.rounded(passed["duration_ms"], "ms")))
+        facts.append(("Duration", format_duration(passed["duration_ms"])))
         facts.append(("Recovered up to", time_text(passed["reached_s"])))
     else:
         facts.append(("Last success", "None"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.model.service_log.lines import format_duration
 from clussvc.plugin.types import Fact, Output
 
 
@@ -32,7 +33,7 @@ class ClonedTooOften(Fact, code="mariadb-cloned-too-often"):
 
     def wording(self) -> str:
         return (
-            f"it was cloned {self.clones} times in {self.period_ms / 60_000:g} minutes, and again {self.cause}. Remove"
+            f"it was cloned {self.clones} times in {format_duration(self.period_ms)}, and again {self.cause}. Remove"
             " the cause. The next clone follows after a pause, or after a restart of the resource"
         )
 

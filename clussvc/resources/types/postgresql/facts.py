@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.facts.fact import Fact, Output
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.user_input.phrases import joined
 
 
@@ -192,7 +193,7 @@ class TableLocked(Fact, code="table-locked"):
     state: str
 
     def wording(self) -> str:
-        problem = f"writes have waited more than {self.wait_ms / 1000:g} s for a table lock of"
+        problem = f"writes have waited more than {format_duration(self.wait_ms)} for a table lock of"
         if not self.pid:
             return f"{problem} a prepared transaction. Finish it; see pg_prepared_xacts"
         remedy = f"Let it finish, or run SELECT pg_terminate_backend({self.pid})"

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 from typing import Any
 
 from clussvc.model.programs.task_runs import Outcome
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.suggestions import command
-from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
@@ -116,7 +116,7 @@ def _run_cells(task: Row, run: Row) -> tuple[str, ...]:
 
 
 def _duration(run: Row) -> str:
-    return "" if run["ended_ms"] is None else units.rounded(max(run["ended_ms"] - run["started_ms"], 0), "ms")
+    return "" if run["ended_ms"] is None else format_duration(run["ended_ms"] - run["started_ms"])
 
 
 def _time(task: Row, at_ms: int | None) -> str:

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.user_input import units
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.plugin.commands.output import layout, screen
 from clussvc.plugin.commands.output.screen import Screen
@@ -93,7 +93,7 @@ def _headline(run: PatchReport) -> str:
 def _cells(row: PatchedNode) -> tuple[object, ...]:
     if row["outcome"] == "not started":
         return row["node"], row["outcome"], "-", "-", "-", "-"
-    duration = "-" if row["outcome"] == "running" else units.rounded(row["duration_s"], "s")
+    duration = "-" if row["outcome"] == "running" else format_duration(1_000 * row["duration_s"])
     rebooted = "yes" if row["rebooted"] else "started" if row.get("reboot_started") else "no"
     return row["node"], row["outcome"], str(row["package_count"]), rebooted, duration, _moves(row["moves"])
 

@@ -5,10 +5,15 @@ const SIZE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 const rounded = (number) => String(Number(number.toFixed(number < 10 ? 1 : 0)));
 
-export function duration(ms) {
-  const [unit, size] = TIME_UNITS.find(([, each]) => ms >= 2 * each) ?? (ms >= 1000 ? ["s", 1000] : ["ms", 1]);
-  return `${rounded(ms / size)} ${unit}`;
+// The service words durations in the same way: see format_duration and format_age in model/service_log/lines.py.
+export function duration(exactMs) {
+  const ms = Math.max(Math.round(exactMs), 0);
+  const [unit, size] = TIME_UNITS.find(([, each]) => ms >= 2 * each) ?? [];
+  if (unit) return `${ms >= 10 * size ? Math.floor(ms / size) : Math.floor((10 * ms) / size) / 10} ${unit}`;
+  return ms > 0 && ms < 100 ? `${ms} ms` : `${Math.round(ms / 100) / 10} s`;
 }
+
+export const age = (ms) => duration(Math.floor(ms / 1000) * 1000);
 
 // Formats a duration or a size in the largest unit that divides it, so that it can be typed again without a loss.
 export function exactly(number, unit) {
@@ -28,6 +33,4 @@ export const plural = (count, noun) => `${count.toLocaleString("en")} ${noun}${c
 export const timeText = (ms) => `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
-export function ago(ms, nowMs = Date.now()) {
-  return nowMs - ms < 1500 ? "just now" : `${duration(Math.round((nowMs - ms) / 1000) * 1000)} ago`;
-}
+export const ago = (ms, nowMs = Date.now()) => `${age(nowMs - ms)} ago`;

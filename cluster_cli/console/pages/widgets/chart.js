@@ -1,7 +1,7 @@
 // A small line chart over time. Its legend is a table of the same figures, and serves as the text alternative.
 
 import { h, svg } from "../core/dom.js";
-import { bytes, duration } from "../core/format.js";
+import { bytes, exactly } from "../core/format.js";
 
 const STYLES = 6; // The number of line styles in style/cluster.css.
 const SPAN_MIN_MS = 60_000;
@@ -17,7 +17,7 @@ function roundUp(value) {
 export const UNITS = {
   percent: { text: (value) => `${Math.round(value)}%`, top: () => 100 },
   ms: {
-    text: (value) => (value < 1 ? "< 1 ms" : duration(value)), // Nodes measure whole milliseconds.
+    text: (value) => (value < 1 ? "< 1 ms" : exactly(Math.round(value), "ms")), // Nodes measure whole milliseconds.
     top: (most) => roundUp(Math.max(most, 2)),
   },
   bytes: { text: bytes, top: (most) => 2 ** Math.ceil(Math.log2(Math.max(most, 1_024))) },

@@ -128,7 +128,7 @@ class Node:
         """Check that all readers agree on the failovers of APP."""
         figures = self.figures()
         assert (count, 2_000 * count) == (figures["outages"], figures["unplanned_ms"])
-        assert CRASH in self.explain() and "APP was down for 2.0 s" in self.explain()
+        assert CRASH in self.explain() and "APP was down for 2 s" in self.explain()
         assert [[CRASH] * count] == [
             [gap.cause for gap in row.gaps] for row in self.reports.timeline(0) if row.name == "APP"
         ]
@@ -167,7 +167,7 @@ def test_the_bounds_are_shown_and_summed(node):
     node.crash(earliest_ms=node.now_ms - 4_000, latest_ms=node.now_ms + 1_500)
     figures = node.figures()
     assert (1_500, 2_000, 7_000) == (figures["min_down_ms"], figures["unplanned_ms"], figures["max_down_ms"])
-    assert "between 1.5 and 7.0 s" in figures["notes"] and "APP was down for between 1.5 and 7.0 s." in node.explain()
+    assert "between 1.5 and 7 s" in figures["notes"] and "APP was down for between 1.5 and 7 s." in node.explain()
     assert "may have been down" in node.explain(node.now_ms - 5_000) and "APP was down." in node.explain(
         node.now_ms - 500
     )

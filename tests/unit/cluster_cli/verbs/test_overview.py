@@ -66,7 +66,7 @@ def test_replication_and_the_first_problem_are_described():
     lines = overview.overview(health(3, 2_000, 1, 900), layout.plain, (80, 24))
 
     assert "Replication in G0: NODE1 primary, NODE3 out of sync (lag 16MiB), NODE2 in sync" in lines
-    assert any(line.startswith("* G0 failed (1.5min ago): a long cause") for line in lines)
+    assert any(line.startswith("* G0 failed (90 s ago): a long cause") for line in lines)
     assert any(line.startswith("  Next: Fix it.") for line in lines)
 
 

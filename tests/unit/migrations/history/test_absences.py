@@ -81,7 +81,7 @@ def test_an_isolated_node_does_not_blame_the_nodes_that_went_on():
 def test_a_power_loss_names_every_node():
     reports = [(500, "node.outage", "A", POWER_LOSS), (500, "cluster.outage", "X", POWER_LOSS)]
     first, second = root_cause(history(*BACK, *reports, (503, "node.down", "B", "no heartbeat for 6000 ms")))
-    assert "A went out of service (or up to 5.0 s later) because it lost power" in first
+    assert "A went out of service (or up to 5 s later) because it lost power" in first
     assert "B went out of service at about this time, and has not reported why" in second
 
 

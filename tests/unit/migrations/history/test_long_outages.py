@@ -52,7 +52,7 @@ def test_a_handover_that_ends_in_a_loss_of_quorum():
     outage = only_outage(entries)
     text = "\n".join(describe_outage(outage, 0))
     assert "prolonged by a failure at 1970-01-01 00:01:46 UTC: B was out of service (quorum was lost" in text
-    assert "WEB was down for between 22.0 and 27.0 s." in text and "online for up to 5.0 s" in text
+    assert "WEB was down for between 22 and 27 s." in text and "online for up to 5 s" in text
     others = [row.outage for row in table(entries).rows]
     assert "A was stopped cleanly" in describe_missing_nodes(outage.outage, others, entries)[1]
     assert figures(entries).uncertainty_ms == 5_000

@@ -23,15 +23,15 @@ def outages(*events):
 @pytest.mark.parametrize(
     ("events", "sentence"),
     [
-        ([CUT, BACK], "WEB was down for 21.0 s."),
-        ([CUT, *MOVE, BACK], "WEB was down for 8.0 s."),
-        ([CUT], "WEB has been down for 100.0 s so far."),
-        ([(106, CUT_OFF, "LAN", "no ping target replies"), BACK], "WEB was down for at least 15.0 s."),
-        ([(106, CUT_OFF, "LAN", with_delay(UNLOCATED[0], 6_000)), BACK], "WEB may have been down for up to 21.0 s."),
-        ([CUT, (110, "node.up", "A"), (111, "resource.online", "App")], "WEB was down for 11.0 s."),
+        ([CUT, BACK], "WEB was down for 21 s."),
+        ([CUT, *MOVE, BACK], "WEB was down for 8 s."),
+        ([CUT], "WEB has been down for 100 s so far."),
+        ([(106, CUT_OFF, "LAN", "no ping target replies"), BACK], "WEB was down for at least 15 s."),
+        ([(106, CUT_OFF, "LAN", with_delay(UNLOCATED[0], 6_000)), BACK], "WEB may have been down for up to 21 s."),
+        ([CUT, (110, "node.up", "A"), (111, "resource.online", "App")], "WEB was down for 11 s."),
         (
             [CUT, (110, "resource.failed", "App"), (111, "resource.online", "App"), BACK],
-            "WEB was down for 21.0 s.",
+            "WEB was down for 21 s.",
         ),
     ],
     ids=["stays", "moves", "lasts", "undated", "two nodes", "node rejoins", "restart meanwhile"],

@@ -26,7 +26,7 @@ from tests.unit.migrations.history.events import (
     ("events", "downtime"),
     [
         ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "6.6 min"),
-        (BACK, "at least 1.0 s"),
+        (BACK, "at least 1 s"),
         (
             [
                 (500, "node.up", "B"),
@@ -34,10 +34,10 @@ from tests.unit.migrations.history.events import (
                 (501, "node.down", "A", "no heartbeat for 1000 ms"),
                 (502, "resource.online", "App", "", "B"),
             ],
-            "62.0 s",
+            "62 s",
         ),
-        ([(50, "resource.failed", "App", "is_alive returned false"), (51, "resource.online", "App")], "at least 1.0 s"),
-        ([(50, "resource.failed", "App", "it was ended by SIGKILL"), (51, "resource.online", "App")], "1.0 s"),
+        ([(50, "resource.failed", "App", "is_alive returned false"), (51, "resource.online", "App")], "at least 1 s"),
+        ([(50, "resource.failed", "App", "it was ended by SIGKILL"), (51, "resource.online", "App")], "1 s"),
     ],
     ids=["power loss", "no report", "the owner never returns", "hung server", "dead server"],
 )
@@ -85,7 +85,7 @@ def test_a_killed_service_gives_a_lower_bound_and_no_second_start_time():
     report = (500, "node.outage", "A", with_times("its service exited", 404_000, 5_000))
     entries = history(exited, (101, "resource.online", "App", "", "B"), (500, "node.up", "A"), report)
     sentences = described(entries)
-    assert "WEB was down for at least 1.0 s." in sentences and figures(entries).at_least
+    assert "WEB was down for at least 1 s." in sentences and figures(entries).at_least
     assert "After its return, A reported that its service exited." in sentences
 
 

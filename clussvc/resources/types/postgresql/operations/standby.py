@@ -10,6 +10,7 @@ from clussvc.api.engine.cluster import Aborted, Cluster, Failed
 from clussvc.api.engine.kind import Kind, Plan, Planner, Step
 from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
+from clussvc.model.service_log.lines import format_age
 from clussvc.plugin.replica_admin.operations import groups
 from clussvc.plugin.replica_admin.operations.creation import create_once, group_exists
 from clussvc.plugin.replica_admin.operations.database import recorded_in_sync, usage_error
@@ -239,7 +240,8 @@ def _risks(database: Database, wal: Mapping[str, Any], *, is_watched: bool) -> l
         return ["The source is still running, so there would be two primaries whose data diverge. Stop it first."]
     if wal["complete"] and (wal["source_unreachable"] or not is_watched):
         return [
-            f"All WAL up to a clean shutdown of the source arrived {wal['silent_s']} s ago. If the source has run"
+            f"All WAL up to a clean shutdown of the source arrived {format_age(1_000 * wal['silent_s'])} ago."
+            " If the source has run"
             " since then, its later commits would be lost. Make sure that it has stayed stopped."
         ]
     if wal["complete"]:

@@ -1,7 +1,7 @@
 // The Quorum and fencing page: the mode, the votes, the failures that are tolerated, and the fence devices.
 
 import { command, may, query } from "../../core/api.js";
-import { capitalized, duration } from "../../core/format.js";
+import { capitalized, exactly } from "../../core/format.js";
 import {
   badge, button, card, cardWith, columns, entry, facts, h, menu, nodeLink, none, notice, pageHeader, patch, show, stat,
   table,
@@ -81,11 +81,11 @@ function settings(details, { cluster, health }) {
   const isMajority = modeOf(health.quorum.type) === "majority";
   return facts([
     device && ["Disk", h("span.mono", device)],
-    device && ["Guarded by", reservations ? "Persistent reservations" : `A lease of ${duration(holdMs)}`],
+    device && ["Guarded by", reservations ? "Persistent reservations" : `A lease of ${exactly(holdMs, "ms")}`],
     isMajority && ["Witness", witnessText(details)],
     isMajority && ["Dynamic votes", details.dynamic_votes ? "On" : "Off"],
     details.fencing_tie_breaker && ["Fencing", capitalized(details.fencing_tie_breaker)],
-    ["A node is down after", `${duration(cluster.down_after_ms)} of silence (timing ${cluster.timing_profile})`],
+    ["A node is down after", `${exactly(cluster.down_after_ms, "ms")} of silence (timing ${cluster.timing_profile})`],
   ]);
 }
 

@@ -11,8 +11,6 @@ const PARTS = [
   ["Start", "start_ms"],
 ];
 
-const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`;
-
 function objective({ recovery_time_ms: declared, misses_recovery_time: misses, unknowns }) {
   if (!declared) return "Not set";
   return `${duration(declared)}, ${misses ? "missed" : unknowns.length ? "may be met" : "met"}`;
@@ -22,12 +20,12 @@ export function outageCard(outage) {
   if (!outage) return null;
   const title = ["Expected outage without ", h("bdi", outage.node)];
   if (outage.total_ms === null) return card(title, notice("warn", outage.text));
-  const total = `${outage.unknowns.length ? "At least" : "About"} ${seconds(outage.total_ms)}`;
+  const total = `${outage.unknowns.length ? "At least" : "About"} ${duration(outage.total_ms)}`;
   return card(
     title,
     facts([
       ["Total", h("strong", total)],
-      ...PARTS.map(([label, key]) => [label, seconds(outage[key])]),
+      ...PARTS.map(([label, key]) => [label, duration(outage[key])]),
       ["Recovery time objective", objective(outage)],
     ]),
     outage.unknowns.map((clause) => h("p.muted", `It may take longer: ${clause}.`)),

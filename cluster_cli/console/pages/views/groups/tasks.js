@@ -21,7 +21,7 @@ export async function tasksAmong(resources) {
 function nextRun({ requested, next_run_ms: nextMs }, nowMs) {
   if (requested) return { text: "Requested" };
   if (nextMs === null) return { text: "Not scheduled" };
-  return { text: nextMs > nowMs ? `In ${duration(nextMs - nowMs)}` : "Due", detail: moment(nextMs) };
+  return { text: nextMs > nowMs ? `In ${duration(Math.ceil((nextMs - nowMs) / 1000) * 1000)}` : "Due", detail: moment(nextMs) };
 }
 
 function runButton({ name, state, running, requested }) {
