@@ -185,6 +185,7 @@ VALIDATION: Final = {
     "link-timer": "The time that a bond or bridge takes to recover, compared with the lease.",
     "network-works paths-measured": "A network works on all nodes, and the results of its measurement.",
     "port-closed packet-loss mtu-mismatch high-latency": "A fault on a path between two machines.",
+    "findings-omitted": "A report has more findings than it lists.",
     "query-failed node-silent": "A node that is up does not answer queries.",
     "inventory upgrade-incomplete": "A node's release and machine, or a rolling upgrade that is not finished.",
     "clock-offset": "A node's clock differs by more than 1 s.",

@@ -89,7 +89,7 @@ class Availability:
         parts[0].in_service = without(parts[0].in_service, merged(span for part in parts[1:] for span in part.covered))
         lacking = (gap for gap in self._gaps if not gap.subject or gap.subject in (group.id, *instances))
         known = without([period], merged((gap.since_ms, gap.until_ms) for gap in lacking))
-        return _figures(group.name, parts, known, period[1], assumed)
+        return _figures(group.name, parts, known, period[1], assumed, self._now_ms)
 
     def state_at(self, group: Group, at_ms: int) -> ServiceState:
         """Return whether the group was in service at that time. It is absent if the table does not know."""
@@ -153,7 +153,7 @@ def _assume_down(times: _Times, assumed: Sequence[Span], served: Sequence[Span])
 
 
 def _figures(
-    name: str, parts: Sequence[_Times], known: Sequence[Span], until_ms: int, assumed: Sequence[Span]
+    name: str, parts: Sequence[_Times], known: Sequence[Span], until_ms: int, assumed: Sequence[Span], now_ms: int
 ) -> GroupAvailability:
     def of_any(spans_of: Callable[[_Times], list[Span]]) -> list[Span]:
         return merged(span for part in parts for span in spans_of(part))
@@ -167,6 +167,9 @@ def _figures(
     service_ms, down_ms = total(in_service), total(down)
     unplanned_ms = total(within(down, of_any(lambda part: part.unplanned)))
     certain_ms = total(downtime(lambda part: part.certain))
+    serving = of_any(lambda part: without(part.in_service, merged(part.down)))
+    has_served_since = bool(within(serving, merged([(until_ms, now_ms)])))
+    is_lasting = any(end_ms >= now_ms for _, end_ms in of_any(lambda part: part.down))
     return GroupAvailability(
         name=name,
         percent=100 * (service_ms - down_ms) / service_ms if service_ms else None,
@@ -178,7 +181,7 @@ def _figures(
         longest_ms=max((end - start for start, end in down), default=0),
         uncertainty_ms=down_ms - certain_ms,
         at_least=bool(within(down, of_any(lambda part: part.at_least))),
-        down_now=bool(down) and down[-1][1] == until_ms,
+        down_now=bool(down) and down[-1][1] == until_ms and is_lasting and not has_served_since,
         unconfirmed_ms=total(within(down, assumed)),
         min_down_ms=certain_ms - total(within(down, assumed)),
         max_down_ms=total(downtime(lambda part: part.possible)),

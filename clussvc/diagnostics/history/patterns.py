@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc.model.facts.groups.events import FailoverWanted
 from clussvc.model.facts.nodes.links import LinkRecovered
-from clussvc.model.facts.nodes.outages import UncleanStop
+from clussvc.model.facts.nodes.outages import EndedOutage, UncleanStop
 from clussvc.model.facts.outages import FarmRefused
 from clussvc.model.facts.resources.causes import ForcedFailure
 from clussvc.model.outages.network import CUT_OFF
@@ -107,6 +107,14 @@ def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
             yield entry
 
 
+def _began_ms(entry: HistoryEntry) -> int:
+    """Return the time of the fault that an event records. An outage is reported only when it has ended."""
+    outage = EndedOutage.within(entry.record.message)
+    if outage is None:
+        return entry.at_ms
+    return outage.began_ms or entry.at_ms - outage.duration_ms
+
+
 def _is_planned_release(line: LogLine) -> bool:
     return line.event == "node.releasing" and line.level == "info"
 
@@ -122,7 +130,7 @@ def diagnose(
             occurrences[FARM_HEALTH, outage.cause.farm].append((outage.began_ms, "", f"{outage.cause}."))
     for entry in _unintended(history):
         record = entry.record
-        occurrences[record.name, record.object].append((entry.at_ms, record.node, record.message))
+        occurrences[record.name, record.object].append((_began_ms(entry), record.node, record.message))
         kinds[record.name] = record.kind
     for line in (each for each in lines if "cursor" not in each.fields and not _is_planned_release(each)):
         occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))

@@ -33,6 +33,8 @@ def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience |
         because.append(f"{found.config.node_name(found.view.node)} reaches no coordinator, so failovers wait.")
     failed = dict.fromkeys(each.group for each in found.problems if each.health is Health.FAILED and each.group)
     because += (f"{name} has already failed." for name in list(failed)[:10])
+    if len(failed) > 10:
+        because.append(f"Of the groups that have failed, {len(failed) - 10} more are not listed.")
     because += indispensable_nodes(found.config, found.view).values() if links else ()
     return Resilience(safe=False, because=tuple(because)) if because else None
 

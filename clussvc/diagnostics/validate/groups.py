@@ -24,7 +24,8 @@ def readiness_findings(config: Config, answers: Answers) -> Iterator[Problem]:
             subject = _about(config, resource, name)
             yield subject.warning("unsafe-setting", f"{resource} on {name}", "Change that setting.", cause=cause)
         if late := answer.get("unchecked"):
-            summary = f"{name} ran out of time for the configuration checkers of {', '.join(late[:10])}"
+            more = f" and {len(late) - 10} more" if late[10:] else ""
+            summary = f"{name} ran out of time for the configuration checkers of {', '.join(late[:10])}{more}"
             yield node.warning("not-checked", summary, "Validate their groups one at a time.")
         if paths := answer.get("unexamined"):
             summary = f"{name} did not examine {', '.join(paths)}, which it gets only with the group"

@@ -10,6 +10,7 @@ from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.diagnostics.snapshot import Answers, Probes, Snapshot
 from clussvc.diagnostics.validate.fencing_advice import RESUME_ADVICE
+from clussvc.diagnostics.validate.rows import cut_to
 from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing
@@ -129,7 +130,7 @@ def failure_findings(snapshot: Snapshot) -> Iterator[Problem]:
     for kind in ("node", "network", "site"):
         losses = losses_of(config, kind)
         problems = [problem for loss in losses for problem in consequences(config, loss, snapshot.now_ms, checked)]
-        yield from problems[:CONSEQUENCES_MAX]
+        yield from cut_to(problems, CONSEQUENCES_MAX + 1, "Fix the listed ones, and validate again.")
         if losses and not problems:
             text = f"The cluster tolerates the failure of any one {kind}"
             yield Subject("configuration", "cluster", config.name).passed("failure-tolerated", text)

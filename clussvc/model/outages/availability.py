@@ -28,6 +28,7 @@ class GroupAvailability:
     at_least: bool
     """Whether an outage may have begun noticeably earlier than its estimate."""
     down_now: bool
+    """Whether the period ends in an outage that still lasts."""
     unconfirmed_ms: int = 0
     """The downtime that is only assumed, because the answering node has no quorum and other nodes may run the group."""
     min_down_ms: int = 0

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator
 from clussvc.diagnostics.snapshot import Answers
 from clussvc.diagnostics.validate.host import network, system
 from clussvc.diagnostics.validate.host.facts import HostFacts, Needs
+from clussvc.diagnostics.validate.rows import cut_to
 from clussvc.model.problems import Level, Problem, Subject
 
 _CHECKS = (
@@ -34,7 +35,8 @@ def machine_report(facts: HostFacts, needs: Needs) -> list[Problem]:
         for failure in facts.failures
     ]
     problems += (problem for check in _CHECKS for problem in check(facts, needs))
-    return sorted(problems, key=lambda problem: problem.level is Level.PASS)[:FINDINGS_MAX]
+    problems.sort(key=lambda problem: problem.level is Level.PASS)
+    return cut_to(problems, FINDINGS_MAX, "Fix the listed ones, and validate again.")
 
 
 def host_findings(answers: Answers, up: Collection[str]) -> Iterator[Problem]:
