@@ -77,8 +77,11 @@ def diagnose(since_ms: int = 0) -> list[FindingRow]:
 
 
 @OBJECT.query()
-def outages(since_ms: int = 0) -> list[Outages]:
-    """Return the downtimes of the cluster, its nodes and its groups since then, with their causes."""
+def outages(since_ms: int = 0, until_ms: int = 0, object: str = "") -> list[Outages]:
+    """Return the downtimes of the cluster, its nodes and its groups in that period, with their causes.
+
+    ``object`` is a whole name, as in the filter for events. A resource stands for its group.
+    """
 
 
 @OBJECT.query()
@@ -89,10 +92,11 @@ def incidents(since_ms: int = 0, until_ms: int = 0) -> IncidentReport:
 
 
 @OBJECT.query()
-def availability(since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
+def availability(since_ms: int = 0, until_ms: int = 0, group: str = "", object: str = "") -> AvailabilityReport:
     """Return the availability and downtime of one group or of all ``groups``, by default in the last 30 days.
 
-    ``notes`` say which part of the period the event history does not cover.
+    ``notes`` say which part of the period the event history does not cover. ``object`` selects as in
+    ``outages``.
     """
 
 
@@ -104,10 +108,22 @@ def dependencies(group: str | None = None) -> list[ResourceNeeds]:
 
 
 @OBJECT.query(Role.OPERATOR)
-def log(node: str, since_ms: int, until_ms: int, skip: int = 0, name: str | None = None) -> LogPage:
-    """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``.
+def log(
+    node: str,
+    since_ms: int,
+    until_ms: int,
+    skip: int = 0,
+    name: str | None = None,
+    text: str = "",
+    level: str = "",
+    newest: bool = False,
+    cursor: str = "",
+) -> LogPage:
+    """Return redacted ``lines`` of a node's service log, oldest first, or why the node is ``silent``.
 
-    The next page begins at ``next_skip``. With the ``name`` of a group or resource, only lines about it are returned.
+    The node returns only the lines about the group or resource ``name`` that have at least that ``level`` and contain
+    every word of ``text``, in any case. While there are ``more``, repeat the request with the answer's ``cursor``; a
+    page of a long search may be empty. With ``newest``, the pages go backwards if the answer's ``newest`` confirms it.
     """
 
 

@@ -62,12 +62,17 @@ def logs(
     lines: int | None = None,
     cursor: str = "",
     group: bool = False,
+    until_ms: int = 0,
+    text: str = "",
 ) -> ResourceLogPage:
     """Return redacted log ``lines`` of a resource from all nodes, oldest first, and why nodes are ``missing``.
 
     The name is that of a group if ``group`` is set or no resource has it. ``since_ms`` and ``lines`` (the last so many)
     select where to begin. Pass the ``cursor`` to continue, at once if there are ``more``; ``lines`` then applies to
     each node.
+
+    The nodes return only the lines up to ``until_ms`` that contain every word of ``text``, in any case. Repeat both
+    with the cursor. The pages of a long search may be empty, and may begin before the last ``lines``.
     """
 
 

@@ -83,5 +83,7 @@ def secret_options(*actions: str) -> tuple[OptionSpec, ...]:
 LOG_MODIFIERS: Final = (
     modifier("/follow", "With /logs: keep printing new lines until interrupted.").of("logs"),
     modifier("/since:TIME", "With /logs: only lines since this time, or as old as 10m or 2h.").of("logs"),
+    modifier("/until:TIME", "With /logs: only lines up to this time.").of("logs"),
+    modifier("/search:WORDS", "With /logs: only lines that contain all these words.").of("logs"),
     modifier("/lines:COUNT", "With /logs: only the last lines.").of("logs"),
 )

@@ -47,9 +47,12 @@ EXPLAIN_OPTIONS: Final = together(
     flag("--refusals", "Show the changes that were refused within 24 hours, and why."),
 )
 LINE_COUNT: Final = Number("count", 0, LAST_LINES_MAX)
+SEARCH: Final = option("--search", Word("words"), "Only lines that contain all these words, in any case.", "text")
 LOG_PARAMETERS: Final = together(
     flag("--follow", "Show the last 20 lines, then keep printing new ones until interrupted.", "-f"),
     option("--since", TIME, "From this time on: '2026-12-31 23:59' (UTC), or an age such as 10m.", "since_ms"),
+    option("--until", TIME, "Up to this time.", "until_ms"),
+    SEARCH,
     option("--lines", LINE_COUNT, "Only the last so many lines.", "-n", "--tail"),
     option("--node", NODE, "Only the lines from this node."),
 )

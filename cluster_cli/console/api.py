@@ -13,7 +13,7 @@ from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.console import commands, details, fields, log_search, nlb_control
+from cluster_cli.console import commands, details, event_list, fields, log_search, nlb_control
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
 
@@ -44,6 +44,10 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return session.ask(object_, method, *arguments)
             case {"logs": dict(wanted)}:
                 return log_search.search(session, wanted)
+            case {"events": dict(wanted)}:
+                return event_list.list_events(session, wanted)
+            case {"events_csv": dict(wanted)}:
+                return event_list.export_events(session, wanted)
             case {"output": dict(wanted)}:
                 return log_search.search_output(session, wanted)
             case {"commands": [{"nlb": str(command), "values": {"farm": str(farm), "host": str(host)}}]}:
@@ -62,12 +66,19 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return _group(session, name)
             case {"drawing": "disks"}:
                 return drawings.disks(session.call(api.insight.dependencies()))
-            case {"file": "report"}:
-                found = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
-                return validate.report_page(session, "Report", found)
+            case {"report": str(group)}:
+                return _report(session, group)
         raise unknown_request()
     finally:
         session.close()
+
+
+def _report(session: Session, group: str) -> str:
+    """Return the Validation page as an HTML file, for one group or for the whole cluster."""
+    if group:
+        return validate.report_page(session, "Report", session.call(api.insight.validate([group])), [group])
+    findings = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
+    return validate.report_page(session, "Report", findings)
 
 
 def _yaml_text(name: str, content: str) -> str:

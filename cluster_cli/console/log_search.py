@@ -1,73 +1,74 @@
-"""Search in the service logs and the resource logs of all nodes. Only the newest matches go to the browser."""
+"""The lines of the Logs page and of a resource's log. The nodes search, and this merges and words their answers."""
 
 from __future__ import annotations
 
-import time
-from collections import deque
 from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
-from clussvc.model.service_log.lines import LogLine, parse_log_lines
+from clussvc.model.service_log.lines import LogLine
 from clussvc.plugin.commands.session import Session
+from clussvc.system.syscalls import wall_ms
+from cluster_cli.inputs.service_logs import LogFilter, read_log
 
-LINES_MAX: Final = 1_000
-PARTS_MAX: Final = 200
-"""Limit on the replies that are read from one node. Each holds up to 300,000 characters."""
-LEVELS: Final = ("debug", "info", "warning", "error", "critical")
+LINES_MAX: Final = 100_000
+"""The most lines that a page may request, as it does for an export."""
 
 
 def search(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the newest ``lines`` that contain every word of ``text`` and have at least that ``level``.
+    """Return the newest matching ``lines`` of the service logs, and whether older ones match too (``is_cut``).
 
-    They begin at ``since_ms``, or else ``minutes`` ago. ``matches`` counts all of them, and ``missing`` has the reason
-    for each node whose log is absent or incomplete. Every node logs the cluster's events; only the earliest line of
-    each is returned.
+    ``missing`` has the reason for each node whose log is absent or incomplete. Every node logs the cluster's events;
+    only the earliest line of each is returned.
     """
-    now_ms = time.time_ns() // 1_000_000
-    since_ms = max(int(request.get("since_ms") or now_ms - 60_000 * int(request["minutes"])), 0)
-    words, hidden = str(request.get("text", "")).casefold().split(), LEVELS[: LEVELS.index(request["level"])]
-    found: list[LogLine] = []
-    events: set[str] = set()
-    matches, missing = 0, {}
-    for node in (each["name"] for each in session.call(api.node.status(request.get("node") or None))):
-        newest, skip = deque[LogLine](maxlen=LINES_MAX), 0
-        for _ in range(PARTS_MAX):
-            reply = session.call(api.insight.log(node, since_ms, 2**53, skip))
-            skip += len(reply.get("lines", ()))
-            for line in parse_log_lines(node, reply):
-                if line.at_ms >= since_ms and line.level not in hidden and _contains(line, words):
-                    newest.append(line)
-                    if key := _event_key(line):
-                        events.add(key)
-                    else:
-                        matches += 1
-            if not reply.get("more"):
-                break
-        if "silent" in reply or reply.get("more"):
-            missing[node] = reply.get("silent") or "it is too long; choose a shorter period"
-        found += newest
-    earliest: dict[object, LogLine] = {}
-    for at, line in enumerate(sorted(found, key=lambda line: line.at_ms)):
-        earliest.setdefault(_event_key(line) or at, line)
-    rows = [_row(line) for line in [*earliest.values()][-LINES_MAX:]]
-    return {"lines": rows, "matches": matches + len(events), "missing": missing, "now_ms": now_ms}
+    now_ms = wall_ms()
+    count = max(min(int(request["lines"]), LINES_MAX), 1)
+    wanted = LogFilter(
+        since_ms=max(int(request["since_ms"]), 0),
+        until_ms=int(request["until_ms"]),
+        text=str(request["text"]),
+        level=str(request["level"]),
+    )
+    lines: list[LogLine] = []
+    is_cut = False
+    missing = {}
+    for node in session.call(api.node.status(request["node"] or None)):
+        log = read_log(session, node["name"], wanted, count)
+        if log.problem:
+            missing[node["name"]] = log.problem
+        lines = _merged(lines, [line for line in log.lines if line.at_ms >= wanted.since_ms])
+        is_cut = is_cut or log.is_cut or len(lines) > count
+        lines = lines[-count:]
+    return {"lines": [*map(_row, lines)], "is_cut": is_cut, "missing": missing, "now_ms": now_ms}
 
 
 def search_output(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a page of ``Resource.logs``, with only the lines that contain every word of ``text``."""
+    """Return a page of ``Resource.logs``. A line that the program has not printed begins with its kind."""
     query = api.resource.logs(
-        request["name"], request["node"] or None, 0, request["lines"], request["cursor"], request["group"]
+        request["name"],
+        request["node"] or None,
+        request["since_ms"],
+        request["lines"],
+        request["cursor"],
+        request["group"],
+        request["until_ms"],
+        request["text"],
     )
     page = session.call(query)
-    words = str(request["text"]).casefold().split()
-    matches = []
-    for line in page["lines"]:
-        text = line["text"] if line["kind"] == "output" else f"[{line['kind']}] {line['text']}"
-        if all(word in text.casefold() for word in words):
-            matches.append({**line, "text": text})
-    return {**page, "lines": matches[-LINES_MAX:]}
+    lines = [
+        line if line["kind"] == "output" else {**line, "text": f"[{line['kind']}] {line['text']}"}
+        for line in page["lines"]
+    ]
+    return {**page, "lines": lines}
+
+
+def _merged(lines: list[LogLine], others: list[LogLine]) -> list[LogLine]:
+    """Return the lines by time. Of an event, that is the line of the first node that has logged it as it happened."""
+    kept: dict[object, LogLine] = {}
+    for number, line in enumerate(sorted([*lines, *others], key=lambda line: (line.is_caught_up, line.at_ms))):
+        kept.setdefault(_event_key(line) or number, line)
+    return sorted(kept.values(), key=lambda line: line.at_ms)
 
 
 def _event_key(line: LogLine) -> str:
@@ -78,16 +79,9 @@ def _event_key(line: LogLine) -> str:
     return f"{cursor} {line.event}" if is_shared else ""
 
 
-def _contains(line: LogLine, words: list[str]) -> bool:
-    if not words:
-        return True
-    text = f"{'cluster' if _event_key(line) else line.node} {line.level} {line.event} {line.rest}".casefold()
-    return all(word in text for word in words)
-
-
 def _row(line: LogLine) -> dict[str, Any]:
-    fields = line.fields
     # The messages of events and of resources repeat the line's other fields.
-    text = fields.get("message", line.rest) if "cursor" in fields or line.event == "resource.log" else line.rest
+    has_message = line.event == "resource.log" or (" cursor=" in line.rest and "cursor" in line.fields)
+    text = line.fields.get("message", line.rest) if has_message else line.rest
     row = {"at_ms": line.at_ms, "node": line.node, "level": line.level, "event": line.event, "text": text}
     return row | {"event_key": _event_key(line)}

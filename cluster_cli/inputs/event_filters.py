@@ -16,6 +16,7 @@ from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.session import CommandFailed, Session
+from cluster_cli.inputs.periods import check_period
 
 KINDS: Final = ("cluster", "node", "group", "resource", "network", "fence", "resourcetype")
 _SERVED: Final = ("group", "resource", "node", "network", "fence")
@@ -28,7 +29,7 @@ Call = Callable[[Query[Any]], Any]
 def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool) -> None:
     """Report why no event has passed the filter. Raises CommandFailed if the filter is a mistake."""
     try:
-        _check_period(session, only)
+        check_period(session, only.get("since_ms", 0), only.get("until_ms", 0))
         check_names(session.call, only.get("kind", ""), only.get("object", ""))
     except CommandFailed as mistake:
         # One may follow the events of an object that is yet to be created.
@@ -44,13 +45,6 @@ def check_names(call: Call, kind: str, object_: str) -> None:
     """Raise CommandFailed if a filter names a kind or an object that the cluster does not know."""
     _check_kind(call, kind)
     _check_object(call, object_)
-
-
-def _check_period(session: Session, only: Mapping[str, Any]) -> None:
-    if only.get("since_ms", 0) > only.get("until_ms", float("inf")):
-        swap = f"swap {session.option('since')} and {session.option('until')}"
-        message = f"The period ends before it begins; {swap}. An age such as 2h counts back from now."
-        raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
 
 
 def _check_kind(call: Call, kind: str) -> None:

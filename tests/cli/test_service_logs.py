@@ -29,10 +29,14 @@ class Node(FakeAccess):
     def inquire(self, question, nodes=()):
         if question.get("topic") != "log" or nodes != ["NODE1"]:
             return super().inquire(question, nodes)
-        asked = {**question, "ahead_ms": 0, **({"about": []} if self.is_previous_release else {})}
+        asked = {
+            **question,
+            "ahead_ms": 0,
+            **({"about": [], "text": "", "level": ""} if self.is_previous_release else {}),
+        }
         page = {**service_log.answer_log(self.directory / "service.log", Redactor(self.secrets), asked), "ahead_ms": 0}
         if self.is_previous_release:
-            page.pop("next_skip", None)
+            del page["cursor"]
         return {"NODE1": page}
 
     def write(self, *rests):
@@ -81,6 +85,8 @@ def test_only_the_lines_about_the_object_are_shown_from_all_pages(node, monkeypa
     assert [7, 8, 18, 19, 29, 30] == node.numbers("app")
     assert [9, 10, 20, 21, 31, 32] == node.numbers("Büro 1")
     assert [*range(33)] == node.numbers()
+    if previous_release != "both nodes":
+        assert [5, 16, 27] == node.numbers("--search", "A=2")
     assert "There is no group or resource 'shop'" in run_command(node.directory, "log", "show", "shop").stderr
 
 
@@ -99,7 +105,11 @@ def test_a_filter_does_not_reveal_whether_a_masked_value_is_the_name(node):
         node.write(*[f"password={secret}", "group=WEB"] * 6)
         with connect(socket_path=str(node.directory / "s")) as client:
             replies = [client.send(api.insight.log("NODE1", 0, 2**53, skip, "WEB")) for skip in range(12)]
-        return [{**reply, "lines": [line[24:] for line in reply["lines"]]} for reply in replies]
+        # The times, and with them the id of the file, differ between the two logs.
+        return [
+            {**reply, "lines": [line[24:] for line in reply["lines"]], "cursor": reply["cursor"].partition(":")[2]}
+            for reply in replies
+        ]
 
     assert pages("something-else") == pages(node.config().group_named("WEB").id)
 

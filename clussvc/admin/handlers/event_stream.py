@@ -14,6 +14,7 @@ from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler
 from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.handlers.support.missing_events import fetch_events
+from clussvc.admin.handlers.support.object_filter import member_names
 from clussvc.admin.views import dto
 from clussvc.admin.visibility.limited import is_limited, unlimited, visible_events
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
@@ -21,7 +22,6 @@ from clussvc.api.requests import encoded
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.model.outages.availability import MissingPeriod
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
-from clussvc.state.instances import resource_instances
 from clussvc.state.secret_events import redacted
 from clussvc.state.undo_marks import UNDOS, Undos
 from clussvc.system.codec import attach_facts, from_plain
@@ -68,15 +68,7 @@ class EventStreamHandler(Handler):
 
     def _with_members(self, only: Selection) -> Selection:
         """Extend a filter for a group to its resources and instances, and one for a resource to its instances."""
-        if not only.object:
-            return only
-        config, names = self.config, []
-        if (group := config.group_named(only.object)) is not None:
-            for each in (group, *config.instances_of(group.id)):
-                names += [each.name, *(resource.name for resource in config.resources_of(each.id))]
-        elif (resource := config.resource_named(only.object)) is not None:
-            names = [each.name for each in resource_instances(config, resource)]
-        return replace(only, members=tuple(names))
+        return replace(only, members=member_names(self.config, only.object)) if only.object else only
 
     def _read_across_gap(
         self, gap: int, cursor: int, limit: int, only: Selection

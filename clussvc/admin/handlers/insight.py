@@ -14,7 +14,7 @@ from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.admin.handlers.dispatch import answers
-from clussvc.admin.handlers.support import service_logs
+from clussvc.admin.handlers.support import object_filter, service_logs
 from clussvc.admin.handlers.support.downtime import DowntimeReports
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
 from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_firewalls, with_hosts
@@ -210,8 +210,8 @@ class InsightHandler(Handler):
         if node:
             return [("", list(present.describe_placement(found, group, self.node(node))))]
         if isinstance(target, Resource):
-            return [("", list(present.describe_resource(found, target))[: 4 * SHOWN_MAX])]
-        return [("", list(present.describe_group_problems(found, group))[: 4 * SHOWN_MAX])]
+            return [("", _first_lines([*present.describe_resource(found, target)], 4 * SHOWN_MAX))]
+        return [("", _first_lines([*present.describe_group_problems(found, group)], 4 * SHOWN_MAX))]
 
     def _explain_past(self, target: Group | Resource | Node | Network | None, about: str, at_ms: int) -> Sections:
         config, evidence = self.config, self._evidence
@@ -227,8 +227,11 @@ class InsightHandler(Handler):
             contact = [] if at_ms else evidence.describe_contact(target)
             return [("", [*contact, *evidence.explain_node(target, at_ms)])]
         group = target if isinstance(target, Group) else config.groups[target.group]
-        instances = config.instances_of(group.id)[:SHOWN_MAX] or [group]
-        return [part for instance in instances for part in evidence.explain_group(instance, at_ms)]
+        instances = config.instances_of(group.id) or [group]
+        parts = [part for instance in instances[:SHOWN_MAX] for part in evidence.explain_group(instance, at_ms)]
+        if instances[SHOWN_MAX:]:
+            parts.append(("", [f"Only {SHOWN_MAX} of {len(instances)} instances are explained."]))
+        return parts
 
     def _last(self, only: Selection) -> list[str]:
         found = self.access.history(after=0, limit=SHOWN_MAX, only=replace(only, newest=True))
@@ -256,6 +259,8 @@ class InsightHandler(Handler):
         for entry, change in others[:SHOWN_MAX]:
             undone_by = undos.undone_by(entry.cursor) or past.reverted_by(entry, change, entries)
             changes.append(past.describe_change(entry, change, undone_by, is_revert=entry.cursor in reverts))
+        if others[SHOWN_MAX:]:
+            changes.append(_omission(len(others) - SHOWN_MAX))
         if isinstance(target, Group | Resource):
             names += operations.related_names(self.config, target)
         requests = self._evidence.newest(Selection(objects=names, names=operations.EVENTS, until_ms=at_ms))
@@ -270,7 +275,7 @@ class InsightHandler(Handler):
         )
         return [
             ("", (changes or [nothing]) + notes),
-            ("Operations, newest first:", requested[:SHOWN_MAX]),
+            ("Operations, newest first:", _first_lines(requested, SHOWN_MAX)),
         ]
 
     def _attribute_events(self, target: Group | Resource, at_ms: int) -> list[HistoryEntry]:
@@ -291,10 +296,11 @@ class InsightHandler(Handler):
 
     def _refusals(self, name: str, until_ms: int) -> list[str]:
         self.require(Role.OPERATOR)
-        lines = [line for log in self._evidence.logs(until_ms - DAY_MS, until_ms).values() for line in log]
+        logs = self._evidence.logs(until_ms - DAY_MS, until_ms, newest=True)
+        lines = [line for log in logs.values() for line in log]
         sentences = [f"{format_time(each.at_ms)}: {each.message}." for each in lines if each.event == "admin.refused"]
         found = sorted((each for each in sentences if name.casefold() in each.casefold()), reverse=True)
-        return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
+        return _first_lines(found, SHOWN_MAX) or ["No change was refused in the preceding 24 hours."]
 
     @answers(api.insight.adoption)
     def adoption(self, groups: list[str] | None = None) -> AdoptionPlan:
@@ -326,7 +332,7 @@ class InsightHandler(Handler):
         # Each kind of event has its own limit, so that a frequent one hides no other.
         kinds = (Selection(names=(name,), since_ms=since_ms) for name in patterns.KNOWN_PATTERNS)
         history = sorted((entry for only in kinds for entry in self._evidence.newest(only)), key=lambda e: e.cursor)
-        lines = (line for log in self._evidence.logs(since_ms, wall_ms()).values() for line in log)
+        lines = (line for log in self._evidence.logs(since_ms, wall_ms(), newest=True).values() for line in log)
         farms = tuple(group.id for group in self.config.parallel_groups)
         rows = self.access.outages(OutageQuery(subjects=farms, since_ms=since_ms)).rows if farms else ()
         problems = list(patterns.diagnose(history, lines, (row.outage for row in rows)))
@@ -339,8 +345,11 @@ class InsightHandler(Handler):
         return [*map(finding_row, problems)]
 
     @answers(api.insight.outages)
-    def outages(self, since_ms: int = 0) -> list[Outages]:
-        return [*map(encoded, self._downtime.timeline(since_ms))]
+    def outages(self, since_ms: int = 0, until_ms: int = 0, object: str = "") -> list[Outages]:
+        subjects = object_filter.outage_subjects(self.config, object) if object else ()
+        if object and not subjects:
+            return []
+        return [*map(encoded, self._downtime.timeline(since_ms, until_ms, subjects))]
 
     @answers(api.insight.incidents)
     def incidents(self, since_ms: int = 0, until_ms: int = 0) -> IncidentReport:
@@ -352,7 +361,9 @@ class InsightHandler(Handler):
         return self._downtime.incidents(since_ms, until_ms)
 
     @answers(api.insight.availability)
-    def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
+    def availability(
+        self, since_ms: int = 0, until_ms: int = 0, group: str = "", object: str = ""
+    ) -> AvailabilityReport:
         config, now_ms = self.config, wall_ms()
         until_ms = min(until_ms or now_ms, now_ms)
         since_ms = since_ms or until_ms - 30 * DAY_MS
@@ -364,8 +375,11 @@ class InsightHandler(Handler):
             groups = [chosen, *config.instances_of(chosen.id)]
         else:
             groups = [known for known in config.groups.values() if known.instance_of is None]
+        if object:
+            matching = object_filter.matching_groups(config, object)
+            groups = [known for known in groups if known in matching] or ([] if group else matching)
         result = DowntimeReports(self.access, now_ms).availability(groups, since_ms, until_ms)
-        if not group:
+        if not group and not object:
             empty = {known.name for known in groups if not any(config.resources_of(known.id))}
             result["groups"] = [
                 row for row in result["groups"] if row["name"] not in empty or row["percent"] is not None
@@ -413,9 +427,23 @@ class InsightHandler(Handler):
         ]
 
     @answers(api.insight.log)
-    def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0, name: str | None = None) -> LogPage:
+    def log(
+        self,
+        node: str,
+        since_ms: int,
+        until_ms: int,
+        skip: int = 0,
+        name: str | None = None,
+        text: str = "",
+        level: str = "",
+        newest: bool = False,
+        cursor: str = "",
+    ) -> LogPage:
         about = [] if name is None else service_logs.keys_of(self.config, name)
-        return service_logs.read_page(self.access, self.node(node), since_ms, until_ms, max(skip, 0), about)
+        wanted = service_logs.LogQuestion(
+            since_ms=since_ms, until_ms=until_ms, about=about, text=text, level=level, newest=newest
+        )
+        return service_logs.read_page(self.access, self.node(node), wanted, max(skip, 0), cursor)
 
     @answers(api.insight.without_secrets)
     def without_secrets(self, text: str) -> str:
@@ -441,6 +469,15 @@ class InsightHandler(Handler):
     @property
     def _downtime(self) -> DowntimeReports:
         return DowntimeReports(self.access, wall_ms())
+
+
+def _first_lines(lines: list[str], count_max: int) -> list[str]:
+    """Return the first lines of a list, and one that says how many are left out."""
+    return [*lines[:count_max], _omission(len(lines) - count_max)] if lines[count_max:] else lines
+
+
+def _omission(count: int) -> str:
+    return f"And {count} more."
 
 
 def _period_problem(since_ms: int, until_ms: int, now_ms: int) -> str:

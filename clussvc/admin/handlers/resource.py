@@ -116,11 +116,15 @@ class ResourceHandler(Handler):
         lines: int | None = None,
         cursor: str = "",
         group: bool = False,
+        until_ms: int = 0,
+        text: str = "",
     ) -> ResourceLogPage:
         resources = resource_logs.resources_named(self, name, only_group=group)
         raise_if_refused(deploy_tokens.logs_refusal(self.config, self.caller, resources))
         nodes = [self.node(node)] if node else [*self.config.nodes.values()]
-        return resource_logs.read_page(self.access, resources, nodes, since_ms, lines, cursor)
+        return resource_logs.read_page(
+            self.access, resources, nodes, cursor, since_ms=since_ms, until_ms=until_ms, text=text, count=lines
+        )
 
     @makes(api.resource.create)
     def create(

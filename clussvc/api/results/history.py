@@ -134,7 +134,8 @@ class ResourceNeeds(TypedDict):
 class LogPage(NodeReply, total=False):
     lines: list[str]
     more: bool
-    next_skip: int
+    cursor: str
+    newest: bool
     redacted: bool
 
 

@@ -51,7 +51,7 @@ def with_corrected_times(steps: Iterable[HistoryEntry], lines: Iterable[LogLine]
     """Replace each event's time, which is from the proposer's clock, by the time at which the first node logged it."""
     read: dict[str, int] = {}
     for line in lines:
-        if cursor := line.fields.get("cursor"):
+        if not line.is_caught_up and (cursor := line.fields.get("cursor")):
             read[cursor] = min(line.at_ms, read.get(cursor, line.at_ms))
     return [replace(step, at_ms=read.get(str(step.cursor), step.at_ms)) for step in steps]
 

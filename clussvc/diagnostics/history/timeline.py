@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Final
 
 from clussvc.diagnostics.history.outages import NOTABLE_MS, end_of, is_planned
 from clussvc.model.config import Config
@@ -14,8 +13,6 @@ from clussvc.model.facts.serving import OwnerCutOff, OwnerHeardNobody, OwnerPaus
 from clussvc.model.outages.availability import Downtime, TimelineRow
 from clussvc.model.outages.outage import Outage
 from clussvc.model.outages.table import OutageRow
-
-ROWS_MAX: Final = 100
 
 
 def timeline_rows(config: Config, rows: Iterable[OutageRow], now_ms: int) -> list[TimelineRow]:
@@ -28,7 +25,7 @@ def timeline_rows(config: Config, rows: Iterable[OutageRow], now_ms: int) -> lis
     for group in config.groups.values():
         parent = config.groups[group.instance_of].name if group.instance_of else ""
         lanes.append(TimelineRow("group", group.name, downtimes[group.id], parent))
-    return [lane for lane in lanes if lane.gaps][:ROWS_MAX]
+    return [lane for lane in lanes if lane.gaps]
 
 
 def _downtime(row: OutageRow, now_ms: int) -> Downtime:

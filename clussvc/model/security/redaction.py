@@ -52,7 +52,7 @@ LOG_FIELDS_MAX: Final = 8_192
 
 _NEVER_ESCAPED: Final = re.compile(r"[A-Za-z0-9_.-]+")
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]++|\\.)*+"|\S+)')
-STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "pid"})
+STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "logged", "pid"})
 """Fields of a log line that programs read and that never hold a secret."""
 
 

@@ -9,7 +9,7 @@ from clussvc.core.actions import (
     LogRecord,
 )
 from clussvc.model.facts.alerts import ServiceTrouble
-from clussvc.model.records import HistoryEntry
+from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.service.runtime import Runtime
@@ -35,6 +35,7 @@ class Records:
         self._runtime = runtime
         self._flags = flags
         self._health_probe = health_probe
+        self._admitted_cursor = 0
         self.notifier = Notifier(self.report_problem)
         self.alerts = AlertWorker(runtime, self.notifier, full_view, run)
 
@@ -42,16 +43,24 @@ class Records:
         """Log a record of the replicated log. Every node sees it, so only the coordinator is its sender."""
         if self._flags.nogroupinfoevtlogging and entry.record.name in GROUP_EVENTS:
             return
-        record_to_log(entry.record, cursor=entry.cursor, at_ms=entry.at_ms)
+        record_to_log(entry.record, cursor=entry.cursor, at_ms=entry.at_ms, was_missed=self._was_missed(entry))
         core = self._runtime.core
         if core.config is not None and core.phase is NodePhase.MEMBER:
             self.notifier.submit(core.config, entry, is_sender=core.is_coordinator)
             self.alerts.add_event(entry)
 
+    def _was_missed(self, entry: HistoryEntry) -> bool:
+        """Return whether the node catches up with this event. Its line may be written after the admission."""
+        if self._runtime.core.phase is not NodePhase.MEMBER:
+            return True
+        return entry.cursor < self._admitted_cursor
+
     def log_local(self, action: LogRecord) -> None:
         """Log a record that only this node has."""
         record = self._runtime.secrets.record(action.record)
         record_to_log(record)
+        if record.name == "node.admitted":
+            self._admitted_cursor = self._runtime.core.index * RECORDS_PER_ENTRY_MAX
         if record.name in ("node.releasing", "node.admitted"):
             self._health_probe.record_now()
         config = self._runtime.core.config

@@ -34,6 +34,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.security.redaction import STRUCTURAL_FIELDS, USER_TEXT
+from clussvc.model.service_log.lines import stamp
+from clussvc.model.service_log.search import LOG_LEVELS
 from clussvc.system import masking
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
@@ -47,7 +49,7 @@ LINE_BYTES_MAX: Final = 32 * 1024
 CRITICAL_WAIT_S: Final = 2.0
 """How long a critical line waits to be written."""
 
-LEVELS: Final = ("debug", "info", "warning", "error", "critical")
+LEVELS: Final = LOG_LEVELS
 LogFormat = Literal["text", "json"]
 
 _SEVERITY_LEVELS: Final = {
@@ -243,7 +245,7 @@ def configure(
         processors=[
             add_fields,
             structlog.processors.add_log_level,
-            _STAMP,
+            _stamped,
             structlog.processors.format_exc_info,
             _redacted,
             _RENDERERS[form],
@@ -268,6 +270,10 @@ def adjust(level: str | None, max_bytes: int) -> None:
             file.max_bytes = max_bytes or first_bytes
 
 
+def _stamped(logger: WrappedLogger, method: str, line: EventDict) -> EventDict:
+    return line if "logged" in line and "at" in line else _STAMP(logger, method, line)
+
+
 def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDict:
     redactor = masking.redactor()
     clean = redactor.by_pattern if line.get(USER_TEXT) else redactor.redact
@@ -285,8 +291,11 @@ LATE_EVENT_MS: Final = 10_000
 """An event that is logged later than this after it occurred gets a ``happened`` field."""
 
 
-def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0) -> None:
-    """Write a cluster event to the service log under its dotted name. ``at_ms`` is its wall time, or 0 for now."""
+def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0, was_missed: bool = False) -> None:
+    """Write a cluster event to the service log under its dotted name. ``at_ms`` is its wall time, or 0 for now.
+
+    The line of an event that ``was_missed`` by this node has the event's time, and the present one in ``logged``.
+    """
     event_fields: dict[str, Any] = {"message": record.message, record.kind: record.object}
     if record.node and record.kind != "node":
         event_fields["node"] = record.node
@@ -298,7 +307,10 @@ def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0) -> None:
         event_fields[USER_TEXT] = True
     if cursor:
         event_fields["cursor"] = cursor
-    if at_ms and time.time_ns() // 1_000_000 - at_ms > LATE_EVENT_MS:
+    if at_ms and was_missed:
+        event_fields["at"] = f"{stamp(at_ms)}000Z"
+        event_fields["logged"] = f"{stamp(time.time_ns() // 1_000_000)}Z"
+    elif at_ms and time.time_ns() // 1_000_000 - at_ms > LATE_EVENT_MS:
         event_fields["happened"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_ms // 1000))
     (_loggers[0] if _loggers else structlog.get_logger()).log(
         _SEVERITY_LEVELS[record.severity], record.name, **event_fields

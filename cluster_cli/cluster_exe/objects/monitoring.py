@@ -21,11 +21,11 @@ def _log(session: Session, line: Invocation) -> Screen:
     selection = None if minutes is None else 60 * minutes, line.argument("node"), line.has("localtime")
     if line.has("generate"):
         return commands.logs.export(session, line.argument("copy") or ".", *selection)
-    return (
-        commands.logs.bundle(session, line.value, *selection)
-        if line.has("support")
-        else commands.logs.show(session, None, *selection)
-    )
+    if line.has("support"):
+        return commands.logs.bundle(session, line.value, *selection)
+    age_s, node, local_time = selection
+    since_ms = None if age_s is None else commands.logs.start_of(age_s)
+    return commands.logs.show(session, None, since_ms, None, line.argument("search"), None, node, local_time)
 
 
 def _events(session: Session, line: Invocation) -> Screen:
@@ -35,8 +35,9 @@ def _events(session: Session, line: Invocation) -> Screen:
     limit, after = line.parsed("limit", commands.events.LIMIT), line.parsed("after", commands.events.CURSOR)
     filters = {"object": line.argument("object"), "who": line.argument("by"), "kind": line.argument("kind")}
     filters["level"] = line.parsed("level", commands.events.LEVEL)
+    follow, as_csv, text = line.has("follow"), line.has("csv"), line.argument("search")
     return commands.events.list_(
-        session, limit, after, line.has("follow"), line.has("csv"), since_ms=since_ms, until_ms=until_ms, **filters
+        session, limit, after, follow, as_csv, text, since_ms=since_ms, until_ms=until_ms, **filters
     )
 
 
@@ -53,6 +54,7 @@ LOG = ObjectSpec(
         query("/support[:FILE]", "log bundle"),
         modifier("/copy[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of("generate"),
         modifier("/span:MINUTES", "Only this many minutes back.").of("list", "generate", "support"),
+        modifier("/search:WORDS", "Only lines that contain all these words; of any age without /span.").of("list"),
         modifier("/node:NODE", "Only this node's log.").of("list", "generate", "support"),
         modifier("/localtime", "Use this machine's time zone instead of UTC.").of("list", "generate", "support"),
         modifier(
@@ -90,10 +92,10 @@ EVENTS = ObjectSpec(
     options=(
         modifier("/list", "Show the newest events (the default).").of("list"),
         modifier("/availability", "Show each group's uptime and downtime; by default in the last 30 days.").of(
-            "list", excludes=("after", "limit", "by", "kind", "level", "follow")
+            "list", excludes=("after", "limit", "by", "kind", "level", "search", "follow")
         ),
         modifier("/after:CURSOR", "Only events after this cursor.").of("list"),
-        modifier("/limit:COUNT", "The maximum number of events; 50 by default.").of("list"),
+        modifier("/limit:COUNT", "The maximum number of events; 50 by default, and all with /csv.").of("list"),
         modifier(
             "/since:TIME", "Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago."
         ).of("list"),
@@ -104,6 +106,7 @@ EVENTS = ObjectSpec(
             "list"
         ),
         modifier("/level:LEVEL", "Only events of at least this level: information, warning or error.").of("list"),
+        modifier("/search:WORDS", "Only events whose name and message contain all these words.").of("list"),
         modifier("/csv", "Print CSV for a spreadsheet.").of("list", excludes=("follow",)),
         modifier("/follow", "Keep printing new events until interrupted.").of("list"),
         HELP,

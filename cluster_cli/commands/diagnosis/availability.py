@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
-from clussvc.plugin.commands.declaration import argument, query
-from clussvc.plugin.commands.kinds import GROUP
+from clussvc.plugin.commands.declaration import argument, option, query
+from clussvc.plugin.commands.kinds import GROUP, Word
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
@@ -28,13 +28,21 @@ TABLE: Final = Table(
 @query("availability show")
 @argument("group", GROUP, required=False)
 @events.PERIOD
+@option("--object", Word("object"), "Only the group with this name, or with a resource of this name.", "object_")
 @events.CSV
-def show(session: Session, group: str | None, since_ms: int | None, until_ms: int | None, as_csv: bool) -> Screen:
+def show(
+    session: Session,
+    group: str | None,
+    since_ms: int | None,
+    until_ms: int | None,
+    as_csv: bool,
+    object_: str | None = None,
+) -> Screen:
     """Show the availability of all groups or of one.
 
     Without --since, the period is the last 30 days.
     """
-    data = session.call(api.insight.availability(since_ms or 0, until_ms or 0, group or ""))
+    data = session.call(api.insight.availability(since_ms or 0, until_ms or 0, group or "", object_ or ""))
     for note in data["notes"]:
         session.note(note)
     if as_csv:

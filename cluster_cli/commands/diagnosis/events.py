@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
 import csv
 import io
 import itertools
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
-from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused, at_level
+from clussvc.admin.client import POLL_EVENTS_MAX
 from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.records import Selection
 from clussvc.model.reports import LEVELS
@@ -21,13 +19,16 @@ from clussvc.plugin.commands.kinds import TIME, Choice, Number, Word
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
+from cluster_cli.inputs.event_search import EventSearch, newest_events
 from cluster_cli.output import render
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Events, PolledEvents
 
 EVENTS_SHOWN: Final = 50
-LIMIT: Final = Number("count", 1, POLL_EVENTS_MAX)
+EVENTS_MAX: Final = 100_000
+"""As many as the history keeps."""
+LIMIT: Final = Number("count", 1, EVENTS_MAX)
 LEVEL: Final = Choice(*LEVELS)
 CURSOR: Final = Number("event")
 COLUMNS: Final = ("event_id", "severity", "name", "object", "node", "who", "reason", "message")
@@ -48,12 +49,19 @@ CSV: Final = flag("--csv", "Print CSV for a spreadsheet.", "as_csv")
 @option("--by", Word("person"), "Only changes made by this administrator.", "who")
 @option("--kind", Word("kind"), "Only events of this kind (group) or name (group.moved).")
 @option("--level", LEVEL, "Only events of at least this level: warning shows warnings and errors.")
-@option("--limit", LIMIT, "At most this many; 50 by default.", "-n")
+@option("--search", Word("words"), "Only events whose name and message contain all these words.", "text")
+@option("--limit", LIMIT, "At most this many; 50 by default, and all with --csv.", "-n")
 @option("--after", CURSOR, "Only events after this one.")
 @flag("--follow", "Keep printing new events until interrupted.", "-f")
 @CSV
 def list_(
-    session: Session, limit: int | None, after: int | None, follow: bool, as_csv: bool, **filters: str | int | None
+    session: Session,
+    limit: int | None,
+    after: int | None,
+    follow: bool,
+    as_csv: bool,
+    text: str | None,
+    **filters: Any,
 ) -> Screen:
     """List events.
 
@@ -62,7 +70,8 @@ def list_(
     if as_csv and follow:
         raise UsageError("--csv cannot be combined with --follow.")
     only = {name: value for name, value in filters.items() if value}
-    answer = _read(session, limit or EVENTS_SHOWN, after, only)
+    search = EventSearch(Selection(**only), text or "")
+    answer = _read(session, limit or (EVENTS_MAX if as_csv else EVENTS_SHOWN), after, search)
     events = answer["events"]
     cursor = answer["cursor"]
     for note in answer.get("notes", ()):
@@ -70,65 +79,49 @@ def list_(
             session.print_warning(f"Warning: {note}")
         else:
             session.note(note)
-    if not events and (only or after is not None):
+    if not events and (only or text or after is not None):
         from cluster_cli.inputs.event_filters import explain_no_match
 
         explain_no_match(session, only, follow=follow)
     if follow:
         session.require_terminal()
-        endless = itertools.chain(events, session.client.follow(cursor, only=only))
+        new_events = (event for event in session.client.follow(cursor, only=only) if search.matching([event]))
+        endless = itertools.chain(events, new_events)
         as_json = (json.dumps(event, ensure_ascii=False) for event in endless)
         for line in as_json if session.json else _lines(session, endless):
             print(line, flush=True)
     lines = [*_lines(session, events), *([] if session.linux else ["", f"Cursor: {cursor}"])]
     data = {key: value for key, value in answer.items() if key in ("events", "cursor", "missing", "notes")}
-    return Screen(text=_as_csv(events) if as_csv else "\n".join(lines), data=data)
+    return Screen(text=format_csv(events) if as_csv else "\n".join(lines), data=data)
 
 
-def _read(session: Session, limit: int, after: int | None, only: Mapping[str, Any]) -> Events:
+def _read(session: Session, limit: int, after: int | None, search: EventSearch) -> Events:
     """Return the newest events or those after a cursor, and the next cursor."""
     # 'cluster events' is valid in both syntaxes, and so is this spelling of the options.
     if after is not None:
-        page = _poll(session, limit, after, Selection(**only))
+        page = _poll(session, limit, after, search)
         cursor = page["cursor"]
-        if len(page["events"]) == limit and _poll(session, 1, cursor, Selection(**only))["events"]:
+        if len(page["events"]) == limit and _poll(session, 1, cursor, search)["events"]:
             session.note(f"The list ends at the limit of {limit}. Continue with --after={cursor}.")
         elif any(cursor <= period["before"] for period in page.get("missing", ())):
             session.note(f"The search stopped at the missing events. Continue with --after={cursor}.")
         return page
-    requested = min(limit + 1, POLL_EVENTS_MAX)
-    answer = _newest(session, requested, Selection(**only))
-    if answer.get("missing"):
-        with contextlib.suppress(CommandRefused):  # The answer then names the missing periods.
-            answer = session.call(api.event_stream.newest(requested, only=Selection(**only), other_nodes=True))
-    if len(answer["events"]) == requested:
-        remedy = f"Raise it, up to --limit={POLL_EVENTS_MAX}, or read from the oldest with --after=0."
+    answer, is_cut = newest_events(session, search, limit)
+    if is_cut:
+        remedy = f"Raise it, up to --limit={EVENTS_MAX}, or read from the oldest with --after=0."
         session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
-    return {**answer, "events": answer["events"][-limit:]}
+    return answer
 
 
-def _newest(session: Session, limit: int, only: Selection) -> Events:
-    """Return the newest events. If the node ignores the level, earlier pages are read until there are enough."""
-    answer = page = session.call(api.event_stream.newest(limit, only=only))
-    events = at_level(page["events"], only.level)
-    has_more = len(page["events"]) == limit
-    while has_more and len(events) < limit:
-        earlier = replace(only, before=page["events"][0]["cursor"])
-        page = session.call(api.event_stream.newest(POLL_EVENTS_MAX, only=earlier))
-        events = at_level(page["events"], only.level) + events
-        has_more = len(page["events"]) == POLL_EVENTS_MAX
-    return {**answer, **page, "events": events[-limit:], "cursor": answer["cursor"]}
-
-
-def _poll(session: Session, limit: int, after: int, only: Selection) -> PolledEvents:
-    """Return the events after a cursor. If the node ignores the level, later pages are read until there are enough."""
-    answer = page = _poll_page(session, limit, after, only)
-    events = at_level(page["events"], only.level)
-    has_more = len(page["events"]) == limit
-    while has_more and len(events) < limit:
-        page = _poll_page(session, POLL_EVENTS_MAX, page["cursor"], only)
-        events = events + at_level(page["events"], only.level)
-        has_more = len(page["events"]) == POLL_EVENTS_MAX
+def _poll(session: Session, limit: int, after: int, search: EventSearch) -> PolledEvents:
+    """Return the events after a cursor. Later pages are read until there are enough matches."""
+    count = min(limit, POLL_EVENTS_MAX)
+    answer = page = _poll_page(session, count, after, search.only)
+    events = search.matching(page["events"])
+    while len(page["events"]) == count and len(events) < limit:
+        count = POLL_EVENTS_MAX
+        page = _poll_page(session, count, page["cursor"], search.only)
+        events += search.matching(page["events"])
     cursor = events[limit - 1]["cursor"] if events[limit:] else page["cursor"]
     return {**answer, **page, "events": events[:limit], "cursor": cursor}
 
@@ -175,7 +168,7 @@ def _with_units(event: Mapping[str, Any]) -> str:
     return Signed(event=message, **signature["fields"]) if signature and message is not stored else message
 
 
-def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:
+def format_csv(events: Iterable[Mapping[str, Any]]) -> str:
     """Format events as CSV. A cell that a spreadsheet would take for a formula is escaped."""
     rows = [
         ("utc", *COLUMNS),

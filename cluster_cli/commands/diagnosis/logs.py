@@ -10,6 +10,7 @@ import itertools
 import time
 import zipfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from operator import itemgetter
 from pathlib import Path
@@ -20,21 +21,23 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.owners import Owner
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
-from clussvc.model.service_log.lines import LogLine, parse_log_lines
+from clussvc.model.service_log.lines import LogLine
 from clussvc.model.service_log.tracing import COMPONENTS
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
-from clussvc.plugin.commands.kinds import FILE, NODE, SECONDS, Amount, Choice, Word
+from clussvc.plugin.commands.kinds import FILE, NODE, SECONDS, TIME, Amount, Choice, Time, Word
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
+from cluster_cli.commands import common
+from cluster_cli.inputs.periods import check_period
+from cluster_cli.inputs.service_logs import LogFilter, read_log
 from cluster_cli.output import render
 
 SHOWN_MINUTES: Final = 10
 SIZE_MB_MAX: Final = 1_024
-PARTS_MAX: Final = 10_000
 PART_LINES: Final = 500
 PART_FINDINGS: Final = 50
 LEVELS: Final = {"debug": "DBG", "info": "INFO", "warning": "WARN"}
@@ -46,31 +49,55 @@ Logs = Mapping[str, list[LogLine]]
 LEVEL_NUMBERS: Final = {"error": 1, "warning": 2, "info": 3, "debug": 5}
 SIZE: Final = Amount("size", "MiB", maximum=SIZE_MB_MAX)
 
-_AGE: Final = option("--since", SECONDS, "Only this far back.", "age_s")
-_SELECTION: Final = together(
-    _AGE,
+
+class _Start(Time):
+    """A time, or a plain number of seconds ago. 0 means the oldest line."""
+
+    def convert(self, text: str) -> int:
+        return start_of(int(text)) if text.strip().isdecimal() else super().convert(text)
+
+
+_NODE: Final = together(
     option("--node", NODE, "Only this node's log."),
     flag("--local-time", "Use this machine's time zone instead of UTC."),
 )
+_SELECTION: Final = together(option("--since", SECONDS, "Only this far back.", "age_s"), _NODE)
 
 
 @query("log show")
 @argument("name", Word("object"), required=False)
-@_SELECTION
-def show(session: Session, name: str | None, age_s: int | None, node: str | None, local_time: bool) -> Screen:
+@option("--since", _Start("time"), "From this time on: '2026-12-31 23:59' (UTC), or an age such as 2h.", "since_ms")
+@option("--until", TIME, "Up to this time.", "until_ms")
+@common.SEARCH
+@option("--level", Choice(*LEVEL_NUMBERS), "Only lines of at least this level.")
+@_NODE
+def show(
+    session: Session,
+    name: str | None,
+    since_ms: int | None,
+    until_ms: int | None,
+    text: str | None,
+    level: str | None,
+    node: str | None,
+    local_time: bool,
+) -> Screen:
     """Show the last ten minutes of all service logs, merged by time.
 
-    With the NAME of a group or resource, only the lines about it are shown.
+    With the NAME of a group or resource, only the lines about it are shown. With --search, everything that the nodes
+    keep is searched, unless you give --since.
     """
-    age_s = 60 * SHOWN_MINUTES if age_s is None else age_s
+    check_period(session, since_ms or 0, until_ms or 0)
+    if since_ms is None:
+        since_ms = 0 if text else (until_ms or time.time_ns() // 1_000_000) - 60_000 * SHOWN_MINUTES
+    wanted = LogFilter(since_ms=since_ms, until_ms=until_ms or 0, name=name or None, text=text or "", level=level or "")
     try:
-        lines = _merged(_logs(session, node, age_s, name or None))
+        lines = _merged(_logs(session, node, wanted))
     except CommandRefused as refused:
         if not name or "name" not in refused.report.fields.get("unexpected_arguments", ()):
             raise
         from cluster_cli.previous_release import log_lines_about
 
-        lines = log_lines_about(session, name, _merged(_logs(session, node, age_s)))
+        lines = log_lines_about(session, name, _merged(_logs(session, node, replace(wanted, name=None))))
     if not lines:
         session.note("The service logs have no such lines in that time.")
     data = [{**e.fields, "at_ms": e.at_ms, "logged_by": e.node, "level": e.level, "event": e.event} for e in lines]
@@ -85,7 +112,8 @@ def export(session: Session, directory: str, age_s: int | None, node: str | None
     from cluster_cli.inputs import documents
 
     session.busy("Collecting the logs...")
-    files, path = _files(session, _logs(session, node, age_s), local_time), Path(directory)
+    logs = _logs(session, node, LogFilter(since_ms=start_of(age_s)))
+    files, path = _files(session, logs, local_time), Path(directory)
     with _writing():
         path.mkdir(parents=True, exist_ok=True)
     for name, content in files.items():
@@ -101,7 +129,7 @@ def bundle(
 ) -> Screen:
     """Write a support bundle, without secrets."""
     session.busy("Collecting logs, events and findings...")
-    files = _files(session, _logs(session, node, age_s), local_time)
+    files = _files(session, _logs(session, node, LogFilter(since_ms=start_of(age_s))), local_time)
     with _writing():
         return _archive(session, Path(file or "cluster-support.zip"), files)
 
@@ -116,10 +144,14 @@ def _writing() -> Iterator[None]:
         ) from error
 
 
-def _logs(session: Session, node: str | None, age_s: int | None, name: str | None = None) -> Logs:
-    since_ms = time.time_ns() // 1_000_000 - 1_000 * age_s if age_s else 0
+def start_of(age_s: int | None) -> int:
+    """Return the time that is so long ago, or 0 for no limit."""
+    return max(time.time_ns() // 1_000_000 - 1_000 * age_s, 0) if age_s else 0
+
+
+def _logs(session: Session, node: str | None, wanted: LogFilter) -> Logs:
     nodes = [row["name"] for row in session.call(api.node.status(node))]
-    return {logger: _fetch(session, logger, since_ms, name) for logger in nodes}
+    return {logger: _fetch(session, logger, wanted) for logger in nodes}
 
 
 def _merged(logs: Logs) -> list[LogLine]:
@@ -134,21 +166,13 @@ def _files(session: Session, logs: Logs, local: bool) -> dict[str, str]:
     return files | {"cluster.obj": _objects(session)}
 
 
-def _fetch(session: Session, node: str, since_ms: int, name: str | None) -> list[LogLine]:
-    texts: list[str] = []
-    skip = 0
-    for _ in range(PARTS_MAX):
-        reply = session.call(api.insight.log(node, since_ms, 2**53, skip, name=name))
-        texts += reply.get("lines", ())
-        skip = reply.get("next_skip", len(texts))
-        if not reply.get("more"):
-            break
-    if "silent" in reply:
-        session.note(f"The log of {node} is missing: {reply['silent']}.")
-        return []
-    if abs(reply["ahead_ms"]) > 100:
-        session.note(f"The times of {node} were corrected by {-reply['ahead_ms'] / 1000:+.1f} s.")
-    return list(parse_log_lines(node, {**reply, "lines": texts}))
+def _fetch(session: Session, node: str, wanted: LogFilter) -> list[LogLine]:
+    log = read_log(session, node, wanted)
+    if log.problem:
+        session.note(f"The log of {node} is {'incomplete' if log.lines else 'missing'}: {log.problem}.")
+    if abs(log.ahead_ms) > 100:
+        session.note(f"The times of {node} were corrected by {-log.ahead_ms / 1000:+.1f} s.")
+    return log.lines
 
 
 def _format_line(line: LogLine, local: bool) -> str:

@@ -9,13 +9,14 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from clussvc import api
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
-from clussvc.plugin.commands.session import Session
+from clussvc.plugin.commands.session import Session, UsageError
+from cluster_cli.inputs.periods import check_period
 from cluster_cli.output import render
 
 FOLLOW_LINES: Final = 20
@@ -29,22 +30,27 @@ _utc: Final = lru_cache(maxsize=1)(render.utc)
 Line = Mapping[str, Any]
 
 
-def show(
-    session: Session,
-    name: str,
-    follow: bool,
-    since_ms: int | None,
-    count: int | None,
-    node: str | None,
-    *,
-    group: bool = False,
-) -> Screen:
+class OutputFilter(NamedTuple):
+    """The lines that are wanted. A time of 0 is no limit."""
+
+    name: str
+    node: str | None
+    since_ms: int
+    until_ms: int
+    text: str
+    group: bool = False
+
+
+def show(session: Session, wanted: OutputFilter, follow: bool, count: int | None) -> Screen:
     """Run the command. Text is printed as it arrives, so the screen has only the data."""
+    check_period(session, wanted.since_ms, wanted.until_ms)
+    if follow and wanted.until_ms:
+        raise UsageError(f"{session.option('until')} cannot be combined with {session.option('follow')}.")
     if follow:
         session.require_terminal()
-    if follow and count is None and since_ms is None:
+    if follow and count is None and not wanted.since_ms:
         count = FOLLOW_LINES
-    reader = _Reader(session, name, node, since_ms or 0, count, group)
+    reader = _Reader(session, wanted, count)
     try:
         pages = reader.pages_so_far()
         if count is not None:
@@ -59,18 +65,16 @@ def show(
     except KeyboardInterrupt:
         raise SystemExit(INTERRUPTED) from None
     if not has_lines and count != 0:
-        session.note(f"{name} has no log lines{' in that time' if since_ms else ''}.")
+        period = " in that time" if wanted.since_ms or wanted.until_ms else ""
+        session.note(f"{wanted.name} has no {'such ' if wanted.text else ''}log lines{period}.")
     return Screen(text="", data=None)
 
 
 class _Reader:
     """Requests pages, and warns once about each node whose lines are missing."""
 
-    def __init__(
-        self, session: Session, name: str, node: str | None, since_ms: int, count: int | None, group: bool
-    ) -> None:
-        self._session = session
-        self._name, self._node, self._since_ms, self._count, self._group = name, node, since_ms, count, group
+    def __init__(self, session: Session, wanted: OutputFilter, count: int | None) -> None:
+        self._session, self._wanted, self._count = session, wanted, count
         self._is_connected = True
         self.cursor = ""
         self.missing: dict[str, str] = {}
@@ -80,7 +84,7 @@ class _Reader:
         page = self._next_page()
         began_ms = page["at_ms"]
         yield page["lines"]
-        while page["more"] and page["lines"][-1]["at_ms"] <= began_ms:
+        while page["more"] and all(line["at_ms"] <= began_ms for line in page["lines"][-1:]):
             page = self._next_page()
             yield page["lines"]
 
@@ -97,7 +101,8 @@ class _Reader:
             self._is_connected = False
 
     def _next_page(self) -> Mapping[str, Any]:
-        request = api.resource.logs(self._name, self._node, self._since_ms, self._count, self.cursor, self._group)
+        name, node, since_ms, until_ms, text, group = self._wanted
+        request = api.resource.logs(name, node, since_ms, self._count, self.cursor, group, until_ms, text)
         page = self._session.call(request)
         for node, reason in page["missing"].items():
             if node not in self.missing:

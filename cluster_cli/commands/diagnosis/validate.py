@@ -40,7 +40,7 @@ def validate(session: Session, group: Sequence[str], hosts: str | None, port: st
     For a GROUP, every possible owner is checked.
     """
     if hosts is None:
-        return _screen(session, "Validation", session.call(api.insight.validate([*group])), report)
+        return _screen(session, "Validation", session.call(api.insight.validate([*group])), report, group)
     if group:
         raise UsageError("--hosts validates machines that are not nodes yet, and takes no names of groups.")
     from cluster_cli.remote.survey import survey
@@ -57,11 +57,22 @@ def diagnose(session: Session, since_ms: int | None, report: str | None) -> Scre
     return _screen(session, "Diagnosis", session.call(api.insight.diagnose(since_ms or 0)), report)
 
 
-def _screen(session: Session, title: str, found: Rows, report: str | None, *, of_cluster: bool = True) -> Screen:
+def _screen(
+    session: Session,
+    title: str,
+    found: Rows,
+    report: str | None,
+    groups: Sequence[str] = (),
+    *,
+    of_cluster: bool = True,
+) -> Screen:
     if report:
         from cluster_cli.inputs import documents
 
-        page = report_page(session, title, found) if of_cluster else _render_page(title, "this machine", found, {})
+        if of_cluster:
+            page = report_page(session, title, found, groups)
+        else:
+            page = _render_page(title, "this machine", found, {})
         documents.write(report, page)
         session.note(f"The report was written to {report}.")
     status = NOT_VALID if any(each["level"] == "fail" for each in found) else 0
@@ -86,16 +97,18 @@ def summary(found: Rows) -> str:
     )
 
 
-def report_page(session: Session, title: str, found: Rows) -> str:
-    """Return an HTML report with the findings and diagrams of the cluster."""
-    status, resources = session.call(api.cluster.status()), session.call(api.insight.dependencies())
+def report_page(session: Session, title: str, found: Rows, groups: Sequence[str] = ()) -> str:
+    """Return an HTML report with the findings, and with the diagrams of these groups or of the whole cluster."""
+    status = session.call(api.cluster.status())
+    resources = [row for group in groups or (None,) for row in session.call(api.insight.dependencies(group))]
+    scope = f"{', '.join(groups)} in {status['name']}" if groups else status["name"]
     pictures = {
         "Networks": drawings.networks(session.call(api.net_interface.status())),
         "Disks": drawings.disks(resources),
     }
     for group, own in itertools.groupby(sorted(resources, key=lambda one: one["group"]), lambda one: one["group"]):
         pictures[f"Group {group}"] = drawings.dependencies(list(own))
-    return _render_page(f"{title} of {status['name']}", status["node"], found, pictures)
+    return _render_page(f"{title} of {scope}", status["node"], found, pictures)
 
 
 def _render_page(title: str, seen_by: str, found: Rows, pictures: dict[str, str]) -> str:

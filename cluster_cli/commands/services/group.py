@@ -68,12 +68,20 @@ def show(session: Session, group: str) -> Screen:
 @argument("group", GROUP)
 @common.LOG_PARAMETERS
 def logs(
-    session: Session, group: str, follow: bool, since_ms: int | None, lines: int | None, node: str | None
+    session: Session,
+    group: str,
+    follow: bool,
+    since_ms: int | None,
+    until_ms: int | None,
+    text: str | None,
+    lines: int | None,
+    node: str | None,
 ) -> Screen:
     """Show the output of a group's resources from all nodes, merged by time."""
     from cluster_cli.commands.diagnosis import resource_logs
 
-    return resource_logs.show(session, group, follow, since_ms, lines, node, group=True)
+    wanted = resource_logs.OutputFilter(group, node, since_ms or 0, until_ms or 0, text or "", group=True)
+    return resource_logs.show(session, wanted, follow, lines)
 
 
 @change("group create")

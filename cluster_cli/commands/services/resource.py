@@ -171,7 +171,14 @@ def _summary(row: Mapping[str, Any]) -> str:
 @_NAME
 @common.LOG_PARAMETERS
 def logs(
-    session: Session, resource: str, follow: bool, since_ms: int | None, lines: int | None, node: str | None
+    session: Session,
+    resource: str,
+    follow: bool,
+    since_ms: int | None,
+    until_ms: int | None,
+    text: str | None,
+    lines: int | None,
+    node: str | None,
 ) -> Screen:
     """Show the output of a resource from all nodes, merged by time.
 
@@ -179,7 +186,8 @@ def logs(
     """
     from cluster_cli.commands.diagnosis import resource_logs
 
-    return resource_logs.show(session, resource, follow, since_ms, lines, node)
+    wanted = resource_logs.OutputFilter(resource, node, since_ms or 0, until_ms or 0, text or "")
+    return resource_logs.show(session, wanted, follow, lines)
 
 
 @change("resource create")

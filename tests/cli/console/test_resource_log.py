@@ -34,13 +34,13 @@ def test_new_lines_are_appended_as_text_and_missing_nodes_are_named(console, pag
 @pytest.fixture
 def logged(console):
     """Each resource of APP has logged an error on each node, and then more lines than a page shows at first."""
-    texts = ["Timeout (db)", *(f"GET /orders/{number} 200" for number in range(250))]
+    texts = ["Timeout (db)", *(f"GET /orders/{number} 200" for number in range(1_050))]
     inquire_otherwise = console.access.inquire
 
     def inquire(question, nodes=()):
         if question["topic"] != RESOURCE_LOG_TOPIC:
             return inquire_otherwise(question, nodes)
-        newest = [*enumerate(texts)][-question["lines"] :] if question["lines"] else []
+        newest = [*enumerate(texts)][0 if question["text"] else -question["lines"] :] if question["lines"] else []
         entries = [[key, str(at), at, "output", text] for at, text in newest for key in question["resources"]]
         return {node: {"ahead_ms": 0, "positions": {}, "entries": entries, "more": False} for node in nodes}
 
@@ -53,7 +53,7 @@ def test_a_search_finds_older_lines_by_node_and_resource(logged, page, address):
     panel = page.get_by_role("tabpanel")
     if address.startswith("logs"):
         panel.get_by_label("Group").select_option("APP")
-    expect(panel.locator(".log-line")).to_have_count(200)
+    expect(panel.locator(".log-line")).to_have_count(1_000)
     expect(panel).not_to_contain_text("Timeout")
 
     panel.get_by_label("Search").fill("(DB timeout")

@@ -47,10 +47,12 @@ class DowntimeReports:
     def _with_own_outage(self, query: OutageQuery) -> OutageTable:
         return with_own_outage(self._read(query), self._access.config(), self._access.view(), self._now_ms)
 
-    def timeline(self, since_ms: int) -> list[TimelineRow]:
-        """Return the downtimes since then."""
-        table = self._with_own_outage(OutageQuery(since_ms=since_ms))
-        return timeline_rows(self._access.config(), table.rows, self._now_ms)
+    def timeline(self, since_ms: int, until_ms: int, subjects: tuple[str, ...]) -> list[TimelineRow]:
+        """Return the downtimes of these subjects, or of all, in a period. An end of 0 means none."""
+        table = self._with_own_outage(OutageQuery(subjects=subjects, since_ms=since_ms, until_ms=until_ms))
+        rows = (row for row in table.rows if not subjects or row.outage.subject in subjects)
+        begun = (row for row in rows if not until_ms or row.outage.began_ms <= until_ms)
+        return timeline_rows(self._access.config(), begun, self._now_ms)
 
     def incidents(self, since_ms: int, until_ms: int) -> IncidentReport:
         """Return the incidents of all nodes in the part of the period that the table covers."""

@@ -118,9 +118,11 @@ class EvidenceCollector:
         """Return a note if the event history lacks a part of the searched period."""
         return describe_periods(missing_periods(self._access.history, only, after))
 
-    def logs(self, since_ms: int, until_ms: int, cursors: Collection[int] = ()) -> dict[str, list[LogLine]]:
-        """Return the notable service log lines of each node that answers."""
-        request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "cursors": list(cursors)}
+    def logs(
+        self, since_ms: int, until_ms: int, cursors: Collection[int] = (), *, newest: bool = False
+    ) -> dict[str, list[LogLine]]:
+        """Return the first or the newest page of the notable service log lines of each node that answers."""
+        request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "cursors": [*cursors], "newest": newest}
         answers = self._access.inquire(request)
         return {node: list(parse_log_lines(node, result)) for node, result in answers.items() if "silent" not in result}
 

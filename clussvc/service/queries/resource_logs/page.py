@@ -4,6 +4,10 @@ Each log has a key: the id of a resource or of an instance, or for an external l
 question has the ``resources``, and for each node the ``positions`` by key. A node without positions begins with its
 last ``lines``, or at ``since_ms``. The answer has the ``positions`` at which the ``entries`` begin, whether there are
 ``more``, and the ``problem`` if a log cannot be read.
+
+``text`` and ``until_ms`` select among the lines. A search may answer before it has found any. An entry without text
+then says how far its log has been searched. Every line is masked before it is compared, so neither the answer nor its
+delay depends on a secret.
 """
 
 from __future__ import annotations
@@ -11,8 +15,10 @@ from __future__ import annotations
 import contextlib
 import heapq
 import itertools
+import math
 import os
 import threading
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from json.encoder import encode_basestring_ascii
 from pathlib import Path
@@ -23,11 +29,13 @@ from clussvc.model.errors import error_text, exception_text
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.objects.resources import Resource
-from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
+from clussvc.model.service_log.resource_logs import LogEntry
+from clussvc.model.service_log.search import TextSearch
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.store import StoredLog, resource_of, store_directory
 from clussvc.service.queries.resource_logs.journal import UnitJournal
 from clussvc.service.queries.resource_logs.log_file import LogFile
+from clussvc.service.queries.resource_logs.masking import masked_entries
 from clussvc.state.hooks.calls import HookCall
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.threads import in_thread
@@ -36,8 +44,12 @@ PAGE_BYTES_MAX: Final = 200_000
 ENTRY_OVERHEAD_BYTES: Final = 100
 TIMEOUT_S: Final = 5.0
 TURN_TIMEOUT_S: Final = 1.0
+SEARCH_S: Final = 1.0
+"""How long one page searches backwards for its start, and how long forwards."""
 
 Payload = Mapping[str, Any]
+_SentEntry = tuple[str, str, int, str, str | None]
+"""The key of the log, and the position, time, kind and text of the entry."""
 
 _readers = threading.Semaphore(2)
 """Readers that wait for a hung disk must not use up the slots of other queries."""
@@ -70,8 +82,12 @@ class _Page:
     def __init__(self, access: ClusterAccess, run: Path, question: Payload) -> None:
         self._access, self._question = access, question
         self._logs = _find_logs(access, run, {*question["resources"]})
+        self._redactor = access.redactor()
+        self._search = TextSearch(question.get("text", ""))
         # The offset of the clock includes the time that the question took to arrive.
-        self._since_ms = question["since_ms"] and question["since_ms"] + round(question["ahead_ms"], -3)
+        ahead_ms = round(question["ahead_ms"], -3)
+        self._since_ms = question["since_ms"] and question["since_ms"] + ahead_ms
+        self._until_ms = question["until_ms"] + ahead_ms if question.get("until_ms") else math.inf
         self._problem = ""
 
     def read(self) -> Payload:
@@ -79,52 +95,82 @@ class _Page:
         if positions is None:
             count = self._question["lines"]
             positions = {} if count is None else self._positions_before_last(count)
-        streams = [
-            self._keyed(key, log.after(positions.get(key, ""), self._since_ms)) for key, log in self._logs.items()
-        ]
+        entries, more = self._entries_after(positions)
+        problem = self._problem or self._describe_unsearched()
+        return {"positions": positions, "entries": entries, "more": more, "problem": problem, "searched": True}
+
+    def _entries_after(self, positions: Mapping[str, str]) -> tuple[list[_SentEntry], bool]:
+        """Return the matching entries of one page, and whether there may be more."""
+        streams = [self._forwards(key, log, positions.get(key, "")) for key, log in self._logs.items()]
+        deadline_s = time.monotonic() + SEARCH_S
         room, more = PAGE_BYTES_MAX, False
-        page: list[tuple[str, LogEntry]] = []
-        pieces: dict[str, list[str]] = {key: [] for key in self._logs}
+        sent: list[_SentEntry] = []
+        passed_over: dict[str, LogEntry] = {}
         for key, entry in heapq.merge(*streams, key=lambda keyed: keyed[1].at_ms):
-            if room <= 0:
+            if room <= 0 or (passed_over and time.monotonic() > deadline_s):
                 more = True
                 break
-            piece = _piece_of(entry)
-            page.append((key, entry))
-            pieces[key].append(piece)
-            lines = max(piece.count("\n"), 1)
-            room -= len(encode_basestring_ascii(piece)) + len(entry.position) + ENTRY_OVERHEAD_BYTES * lines
-        # The entries of one log are masked together, since a secret may span several.
-        redactor = self._access.redactor()
-        shown = {key: iter(redactor.redact_pieces(texts, LINE_BYTES_MAX)) for key, texts in pieces.items()}
-        entries = [(key, entry.position, entry.at_ms, entry.kind, next(shown[key])) for key, entry in page]
-        return {"positions": positions, "entries": entries, "more": more, "problem": self._problem}
+            lines = self._search.output_lines(entry.kind, entry.text)
+            if not lines:
+                passed_over[key] = entry
+                continue
+            passed_over.pop(key, None)
+            text = "\n".join(lines)
+            sent.append((key, entry.position, entry.at_ms, entry.kind, text))
+            room -= len(encode_basestring_ascii(text)) + len(entry.position) + ENTRY_OVERHEAD_BYTES * len(lines)
+        reached = sorted(passed_over.items(), key=lambda keyed: keyed[1].at_ms)
+        sent += [(key, entry.position, entry.at_ms, entry.kind, None) for key, entry in reached]
+        return sent, more
 
     def _positions_before_last(self, count: int) -> dict[str, str]:
-        """Return the positions after which the logs together have their last ``count`` entries."""
-        streams = {key: self._keyed(key, log.backwards()) for key, log in self._logs.items()}
-        newest = [(-entry.at_ms, key, entry.position) for stream in streams.values() for key, entry in _first(stream)]
-        heapq.heapify(newest)
-        for _ in range(count):
-            if not newest or -newest[0][0] < self._since_ms:
-                break
-            key = heapq.heappop(newest)[1]
-            for _, entry in _first(streams[key]):
-                heapq.heappush(newest, (-entry.at_ms, key, entry.position))
-        return {key: position for _, key, position in newest}
+        """Return positions after which the logs together have their last ``count`` matching entries.
 
-    def _keyed(self, key: str, entries: Iterable[LogEntry]) -> Iterator[tuple[str, LogEntry]]:
+        If these are not found in time, the logs are read from their start, which gives more entries.
+        """
+        streams = {key: self._backwards(key, log) for key, log in self._logs.items()}
+        is_search = self._search.words or self._until_ms < math.inf
+        deadline_s = time.monotonic() + SEARCH_S if is_search else math.inf
+        heads = {key: entry for stream in streams.values() for key, entry in _first(stream)}
+        newest = [(-entry.at_ms, key) for key, entry in heads.items()]
+        heapq.heapify(newest)
+        while count and newest and -newest[0][0] >= self._since_ms:
+            if time.monotonic() > deadline_s:
+                return {}
+            key = heapq.heappop(newest)[1]
+            passed = heads.pop(key)
+            if passed.at_ms <= self._until_ms and self._search.output_lines(passed.kind, passed.text):
+                count -= 1
+            for _, entry in _first(streams[key]):
+                heads[key] = entry
+                heapq.heappush(newest, (-entry.at_ms, key))
+        return {key: entry.position for key, entry in heads.items()}
+
+    def _forwards(self, key: str, log: Log, position: str) -> Iterator[tuple[str, LogEntry]]:
+        entries = masked_entries(self._until_error(log.after(position, self._since_ms)), self._redactor)
+        for entry in entries:
+            if entry.at_ms > self._until_ms:
+                return
+            yield key, entry
+
+    def _backwards(self, key: str, log: Log) -> Iterator[tuple[str, LogEntry]]:
+        entries = self._until_error(log.backwards())
+        if self._search.words:
+            entries = masked_entries(entries, self._redactor, backwards=True)
+        return ((key, entry) for entry in entries)
+
+    def _until_error(self, entries: Iterable[LogEntry]) -> Iterator[LogEntry]:
         try:
-            for entry in entries:
-                yield key, entry
+            yield from entries
         except (OSError, ValueError) as error:
             self._problem = readable(f"a log cannot be read: {error_text(error)}")
 
-
-def _piece_of(entry: LogEntry) -> str:
-    """Return the readable text of an entry, with a line break unless the next entry continues its line."""
-    is_split = len(entry.text.encode(errors="replace")) >= LINE_BYTES_MAX
-    return readable(entry.text.rstrip("\r\n")) + ("" if is_split else "\n")
+    def _describe_unsearched(self) -> str:
+        """Name a compressed file that may have lines of the period, if this is a search."""
+        if not self._search.words and not self._since_ms:
+            return ""
+        files = (log for log in self._logs.values() if isinstance(log, LogFile))
+        name = next((name for log in files for name in log.compressed_since(self._since_ms)), "")
+        return name and readable(f"compressed files such as {name} are not read")
 
 
 def _first(stream: Iterator[tuple[str, LogEntry]]) -> Iterator[tuple[str, LogEntry]]:

@@ -84,7 +84,7 @@ def test_a_truncated_event_list_has_a_note(run):
         run("group", name, "/create")
     assert "up to the limit of 2" in run("events", "/limit:2").stderr
     assert "Continue with --after=" in run("events", "--after=0", "--limit=2").stderr
-    assert "up to --limit=1000, or read from the oldest with --after=0" in run("events", "/limit:2").stderr
+    assert "up to --limit=100000, or read from the oldest with --after=0" in run("events", "/limit:2").stderr
     count = len(run("events", "/csv").stdout.splitlines()) - 1
     for words in ((f"/limit:{count}",), ("/after:0", f"/limit:{count}")):
         assert run("events", *words).stderr == ""

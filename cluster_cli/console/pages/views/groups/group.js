@@ -200,7 +200,7 @@ function overviewTab(name, state, latest) {
 }
 
 function logsTab(name, state, latest) {
-  const output = new OutputCard(name, state.health.nodes, { isGroup: true });
+  const output = new OutputCard(name, state, { isGroup: true });
   function refresh() {
     output.offerResources([...latest.group.resources, ...(latest.replicas?.resources ?? [])]);
     output.open();

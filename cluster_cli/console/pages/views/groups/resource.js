@@ -67,7 +67,7 @@ async function configuration({ name, type, depends_on: providers, implied_depend
 
 export function resource(state, name) {
   const [live, settings] = [h("div", pageHeader(name), h("p.loading", { "aria-busy": true })), h("div")];
-  const output = new OutputCard(name, state.health.nodes);
+  const output = new OutputCard(name, state);
   const added = packageParts("resource", name);
   let latest = [];
   const refreshSettings = inBackground(() => show(settings, () => configuration(...latest), patch), 0);

@@ -28,29 +28,39 @@ const orDash = (ms) => (ms ? duration(ms) : "–");
 // Rounds down, so that a group with any downtime never shows 100 %.
 const percentText = (percent) => (percent === null ? "–" : `${(Math.floor(percent * 1_000) / 1_000).toFixed(3)} %`);
 
-async function load({ sinceMs, untilMs }, matching) {
+// The service decides what the object filter matches, by the same rule as for events.
+async function load({ sinceMs, untilMs }, object) {
   const [rows, availability, oldest] = await Promise.all([
-    query("Insight", "outages", sinceMs),
-    query("Insight", "availability", sinceMs, untilMs),
+    query("Insight", "outages", sinceMs, untilMs, object),
+    query("Insight", "availability", sinceMs, untilMs, "", object),
     run(command("events list", { after: 0, limit: 1 })),
   ]);
-  const matches = ({ name }) => name.toLowerCase().includes(matching.toLowerCase());
-  const within = (row) => ({ ...row, gaps: row.gaps.filter((each) => each.began_ms <= availability.until_ms) });
   const worstFirst = (a, b) => (a.percent ?? 101) - (b.percent ?? 101) || a.name.localeCompare(b.name);
   // Outages are kept longer than other events.
   const firstMs = Math.min(oldest.data.events[0]?.at_ms ?? 0, ...rows.map((each) => each.gaps[0].began_ms));
   return {
-    matches,
-    rows: rows.map(within).filter((each) => each.gaps.length > 0 && matches(each)),
-    groups: availability.groups.filter(matches).sort(worstFirst),
+    object,
+    rows,
+    groups: availability.groups.sort(worstFirst),
     notes: availability.notes,
     sinceMs: Math.max(sinceMs, firstMs),
     untilMs: availability.until_ms,
   };
 }
 
+function instancesOf({ rows, groups }) {
+  const listed = new Set(groups.map((group) => group.name));
+  return rows.filter((row) => row.kind === "group" && !listed.has(row.name));
+}
+
+function cutNote(count, noun, which) {
+  return count > GROUPS_MAX && `The ${which} of ${plural(count, noun)} are shown. Filter by object for others.`;
+}
+
+const groupsCutNote = ({ groups }) => cutNote(groups.length, "group", `${GROUPS_MAX} least available`);
+
 // The service lists only the objects that had outages, and for a parallel group only its instances.
-function lanesOf({ rows, groups, matches }, nodes, isCurrent) {
+function lanesOf({ rows, groups, object }, nodes, isCurrent) {
   const gapsOf = (kind, name) => rows.find((each) => each.kind === kind && each.name === name)?.gaps ?? [];
   const node = ({ name }) => ({ kind: "node", name, gaps: gapsOf("node", name), linked: true });
   const group = ({ name, percent, outages }) => {
@@ -58,13 +68,12 @@ function lanesOf({ rows, groups, matches }, nodes, isCurrent) {
     const remark = gaps.length ? "" : outages ? "See availability" : percent === null ? "Not in service" : "";
     return { kind: "group", name, gaps, remark, linked: true };
   };
-  const listed = new Set(groups.map((each) => each.name));
-  const instances = rows.filter((each) => each.kind === "group" && !listed.has(each.name));
+  const matches = ({ name }) => !object || name.toLowerCase() === object.toLowerCase();
   return [
     ...rows.filter((each) => each.kind === "cluster"),
     ...nodes.filter(matches).map(node),
     ...groups.slice(0, GROUPS_MAX).map(group),
-    ...instances.slice(0, GROUPS_MAX),
+    ...instancesOf({ rows, groups }).slice(0, GROUPS_MAX),
   ].map((lane) =>
     isCurrent || lane.gaps.some((each) => each.ended_ms === null) ? lane : { ...lane, remark: "Unknown now" },
   );
@@ -94,7 +103,7 @@ function figures({ groups }, isCurrent) {
   );
 }
 
-function availabilityCard({ groups, notes }, period) {
+function availabilityCard({ groups, notes, object }, period) {
   const line = (each) => [
     groupLink(each.name),
     [h("strong.nowrap", percentText(each.percent)), each.down_now && [" ", badge(each.unconfirmed_ms ? "Unknown" : "Down")]],
@@ -104,7 +113,9 @@ function availabilityCard({ groups, notes }, period) {
     orDash(each.longest_ms),
     orDash(each.covered_ms - each.offline_ms),
   ];
-  const csv = async () => `\ufeff${(await run(command("availability show", { ...period.options, csv: true }))).text}`;
+  const options = { ...period.options, object: object || null, csv: true };
+  const csv = async () => `\ufeff${(await run(command("availability show", options))).text}`;
+  const remarks = [groupsCutNote({ groups }), "Time in which a group was stopped on purpose is not counted.", ...notes];
   const save = button("Save as CSV", () => download("availability.csv", csv), {
     icon: "download",
     subject: "availability",
@@ -113,7 +124,7 @@ function availabilityCard({ groups, notes }, period) {
   return cardWith(
     { title: "Availability", actions: save, flush: true },
     table(heads, groups.slice(0, GROUPS_MAX).map(line), { empty: "There is no such group with resources." }),
-    h("p.card-footer", ["Time in which a group was stopped on purpose is not counted.", ...notes].join(" ")),
+    h("p.card-footer", remarks.filter(Boolean).join(" ")),
   );
 }
 
@@ -137,25 +148,25 @@ function outagesCard({ rows }, nowMs) {
     list(all.slice(0, OUTAGES_SHOWN)),
     earlier.length > 0 && h("details.more-rows", h("summary", plural(earlier.length, "earlier outage")), list(earlier)),
     all.length > OUTAGES_MAX &&
-      h("p.card-footer", `These are the newest ${OUTAGES_MAX}. Choose a shorter period for more.`),
+      h("p.card-footer", `These are the newest ${OUTAGES_MAX} of ${plural(all.length, "outage")}. Choose a shorter period for more.`),
   );
 }
 
-export async function downtime(state, period, matching, zoom) {
-  const found = await load(period.span, matching);
-  const { sinceMs, untilMs, groups } = found;
+export async function downtime(state, period, object, zoom) {
+  const found = await load(period.span, object);
+  const { sinceMs, untilMs } = found;
   if (sinceMs >= untilMs)
     return card("Timeline", empty("This node's event history does not reach back to that period."));
   const [isCurrent, nowMs] = [state.cluster.holds_quorum, Math.max(untilMs, state.health.at_ms)];
   const lanes = lanesOf(found, state.health.nodes, isCurrent);
-  const cut = `The ${GROUPS_MAX} least available of ${plural(groups.length, "group")} are shown. Filter by object for others.`;
+  const cutNotes = [groupsCutNote(found), cutNote(instancesOf(found).length, "instance", `first ${GROUPS_MAX}`)];
   return [
     !isCurrent && notice("warn", "This node has no quorum, so its history lacks what has happened since it lost it."),
     figures(found, isCurrent),
     card(
       "Timeline",
-      lanes.length ? timeline(lanes, sinceMs, untilMs, { nowMs, zoom }) : empty("No node or group has such a name."),
-      groups.length > GROUPS_MAX && h("p.muted", cut),
+      lanes.length ? timeline(lanes, sinceMs, untilMs, { nowMs, zoom }) : empty("No node, group or resource has that name."),
+      cutNotes.filter(Boolean).map((note) => h("p.muted", note)),
     ),
     availabilityCard(found, period),
     outagesCard(found, nowMs),

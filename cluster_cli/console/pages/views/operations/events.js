@@ -1,6 +1,6 @@
 // The list of events on the History page, with its filters and the undoing of changes.
 
-import { command, may, post, query, run } from "../../core/api.js";
+import { command, may, post, query } from "../../core/api.js";
 import { timeText } from "../../core/format.js";
 import { displayed } from "../../core/values.js";
 import {
@@ -9,7 +9,6 @@ import {
   cardWith,
   choice,
   confirm,
-  download,
   field,
   h,
   menu,
@@ -17,12 +16,9 @@ import {
   row,
   table,
 } from "../../widgets/index.js";
-import { Panel, onFilterInput } from "./shared.js";
+import { Panel, onFilterInput, saveExport } from "./shared.js";
 import { undoChange } from "./undo.js";
 
-const SHOWN = 25;
-const BATCH = 1_000;
-const BATCHES_MAX = 5;
 const CURSORS_PER_CHANGE = 1_000;
 const KINDS = [
   ["", "All events"],
@@ -110,13 +106,13 @@ export class EventList {
   // object() returns the name that the page is filtered by.
   constructor(state, period, object) {
     Object.assign(this, { state, period, object });
-    const csv = async () => `\ufeff${(await run(this.csvCommand())).text}`;
+    const save = () => saveExport("events.csv", () => post({ events_csv: this.filter }));
     const filters = [field("Search", this.search), field("Show", this.kind), field("User", this.user)];
     this.element = cardWith(
       {
         title: "Events",
         flush: true,
-        actions: button("Save as CSV", () => download("events.csv", csv), { icon: "download" }),
+        actions: button("Save as CSV", save, { icon: "download" }),
       },
       h("div.filters", { oninput: onFilterInput(() => this.clear(), () => this.panel.load()) }, filters),
       this.panel.element,
@@ -130,13 +126,19 @@ export class EventList {
     this.panel.load();
   }
 
-  get level() {
-    return this.kind.value === "changes" ? "" : this.kind.value;
-  }
-
-  csvCommand() {
-    const filters = { object: this.object() || null, by: this.user.value.trim() || null, level: this.level || null };
-    return command("events list", { ...this.period.options, ...filters, limit: BATCH, csv: true });
+  // Throws if the period is not usable.
+  get filter() {
+    const { sinceMs, untilMs } = this.period.span;
+    const changes = this.kind.value === "changes";
+    return {
+      since_ms: sinceMs,
+      until_ms: untilMs,
+      object: this.object(),
+      who: this.user.value.trim(),
+      level: changes ? "" : this.kind.value,
+      changes,
+      text: this.search.value,
+    };
   }
 
   clear() {
@@ -144,33 +146,8 @@ export class EventList {
     this.panel.clear();
   }
 
-  // Returns a page of events, newest first; the cursor to continue from, or 0; and notes about missing periods. The
-  // service cannot filter by text, nor 0.5.0 by level, so that is done here, on a limited number of events at a time.
-  async find() {
-    const { sinceMs, untilMs } = this.period.span;
-    const [kind, words] = [this.kind.value, this.search.value.toLowerCase().split(/\s+/).filter(Boolean)];
-    const only = { since_ms: sinceMs, until_ms: untilMs, object: this.object(), who: this.user.value.trim() };
-    const matches = (event) =>
-      (kind !== "changes" || event.who) &&
-      (!["warning", "error"].includes(kind) || ["error", kind].includes(event.severity)) &&
-      words.every((word) => `${event.name} ${event.message}`.toLowerCase().includes(word));
-    const [found, limit] = [[], kind || words.length ? BATCH : SHOWN + 1];
-    const missing = new Set();
-    let before = this.before.at(-1) ?? 0;
-    for (let count = 0; count < BATCHES_MAX; count++) {
-      const batch = { ...only, level: this.level, numbered: kind === "changes", before };
-      const { events, notes = [] } = await query("EventStream", "newest", limit, batch);
-      for (const note of notes) missing.add(note);
-      found.push(...events.filter(matches).reverse());
-      if (found.length > SHOWN) return [found.slice(0, SHOWN), found[SHOWN - 1].cursor, missing];
-      if (events.length < limit) return [found, 0, missing];
-      before = events[0].cursor;
-    }
-    return [found, before, missing];
-  }
-
   async page() {
-    const [events, next, missing] = await this.find();
+    const { events, before: next, notes } = await post({ events: { ...this.filter, before: this.before.at(-1) ?? 0 } });
     const turn = (before) => () => {
       this.before = before;
       this.panel.load();
@@ -181,10 +158,10 @@ export class EventList {
     ].filter(Boolean);
     const nothing = next
       ? "None of the events searched so far matches. Older continues the search."
-      : "No events match.";
+      : `No events match.${this.object() ? " Object takes a whole name." : ""}`;
     return [
       await eventTable(events, this.state.cluster.name, nothing),
-      missing.size > 0 && h("p.card-footer", [...missing].join(" ")),
+      notes.length > 0 && h("p.card-footer", notes.join(" ")),
       buttons.length > 0 && h("div.card-footer", row(buttons)),
     ];
   }

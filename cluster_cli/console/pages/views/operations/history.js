@@ -1,6 +1,7 @@
 // The History page: events, outages and availability of a period. Its argument is the name of an object to filter by.
 
-import { button, field, h, pageHeader } from "../../widgets/index.js";
+import { query } from "../../core/api.js";
+import { button, field, fill, h, pageHeader } from "../../widgets/index.js";
 import { inBackground } from "../groups/details.js";
 import { downtime } from "./downtime.js";
 import { EventList } from "./events.js";
@@ -9,10 +10,18 @@ import { Panel, onFilterInput } from "./shared.js";
 
 const DOWNTIME_GAP_MS = 2_000; // Availability is computed from the whole history.
 
+// The filter works without suggestions, and the lists report a node that does not answer.
+async function suggestNames(list, state) {
+  const lists = await Promise.all([query("Group", "status"), query("Resource", "status")]).catch(() => []);
+  const names = new Set([...state.health.nodes, ...lists.flat()].map(({ name }) => name));
+  fill(list, [...names].map((name) => h("option", { value: name })));
+}
+
 export function history(state, argument) {
   const period = new Period(() => state.health.at_ms);
   const object = h("input", { type: "search", list: "history-objects", value: argument, placeholder: "All" });
-  const names = [...state.health.nodes, ...state.health.groups].map(({ name }) => h("option", { value: name }));
+  const names = h("datalist", { id: "history-objects" });
+  object.addEventListener("focus", () => suggestNames(names, state), { once: true });
   const events = new EventList(state, period, () => object.value.trim());
   const outages = new Panel(() => downtime(state, period, object.value.trim(), zoom));
   const clear = () => [outages, events].forEach((each) => each.clear());
@@ -42,7 +51,7 @@ export function history(state, argument) {
         ],
       }),
       h("div.filters", { oninput: onFilterInput(clear, load) }, period.fields, field("Object", object)),
-      h("datalist", { id: "history-objects" }, names),
+      names,
       events.element,
       outages.element,
     ],

@@ -1,7 +1,6 @@
 // The Logs page: the service logs of all nodes, and the output of programs. Its argument is the name of a node.
 
 import { may, post, query } from "../../core/api.js";
-import { plural } from "../../core/format.js";
 import {
   Tabs,
   alarm,
@@ -9,7 +8,6 @@ import {
   cardWith,
   checkbox,
   choice,
-  download,
   empty,
   field,
   fill,
@@ -21,10 +19,11 @@ import {
   show,
 } from "../../widgets/index.js";
 import { OutputCard } from "../groups/output.js";
+import { LINES_SAVED, LINES_SHOWN, countText, missingNotes, saveLines, stamp, wordsOf } from "./log-lines.js";
+import { Period } from "./period.js";
 import { editSettings } from "./setting-sections.js";
 import { fileStamp, needsRole, onFilterInput } from "./shared.js";
 
-const LINES_MAX = 1_000;
 const FOLLOW_MS = 1_500;
 const OVERLAP_MS = 5_000;
 const JITTER_MS = 100;
@@ -34,16 +33,8 @@ const LEVELS = [
   ["warning", "Warnings and errors"],
   ["error", "Errors"],
 ];
-const PERIODS = [
-  [10, "Last 10 minutes"],
-  [60, "Last hour"],
-  [360, "Last 6 hours"],
-  [1_440, "Last 24 hours"],
-  [10_080, "Last 7 days"],
-];
 const TONES = { warning: "warn", error: "bad", critical: "bad" };
 
-const stamp = (ms) => new Date(ms).toISOString().slice(0, 23).replace("T", " ");
 const source = (line) => (line.event_key ? "cluster" : line.node);
 const lineText = (line) => `${stamp(line.at_ms)} UTC ${source(line)} ${line.level} [${line.event}] ${line.text}\n`;
 
@@ -69,14 +60,14 @@ function resumeTime(lines, readMs) {
 }
 
 class LogView {
-  search = h("input", { type: "search", placeholder: "Words that a line must contain" });
+  search = h("input", { type: "search", maxlength: 200, placeholder: "Words that a line must contain" });
   level = choice(LEVELS, "info");
-  minutes = choice(PERIODS, 60);
   follow = h("input", { checked: true });
   problems = h("div");
   list = h("div.log-lines", { tabindex: 0, role: "region", "aria-label": "Log lines" });
   footer = h("p.card-footer");
   lines = [];
+  missing = []; // The nodes that did not answer last time.
   cut = false; // Whether older lines match too.
   isOpen = false;
   atEnd = true;
@@ -85,15 +76,16 @@ class LogView {
   turn = 0;
   timer = 0;
 
-  constructor(nodes, selected, actions) {
-    this.node = choice([["", "All nodes"], ...nodes.map((each) => each.name)], selected);
+  constructor(state, selected, actions) {
+    this.period = new Period(() => state.health.at_ms, { isLog: true });
+    this.node = choice([["", "All nodes"], ...state.health.nodes.map((each) => each.name)], selected);
     this.list.onscroll = () => this.scrolled();
     this.follow.onchange = () => (this.follow.checked ? this.read() : this.stop());
     const filters = [
       field("Search", this.search),
       field("Node", this.node),
       field("Level", this.level),
-      field("Period", this.minutes),
+      this.period.fields,
     ];
     const restart = onFilterInput(() => this.clear(), () => this.isOpen && this.read());
     this.element = cardWith(
@@ -125,7 +117,7 @@ class LogView {
   clear() {
     clearTimeout(this.timer);
     this.turn++;
-    Object.assign(this, { lines: [], cut: false, atEnd: true, readMs: 0 });
+    Object.assign(this, { lines: [], missing: [], cut: false, atEnd: true, readMs: 0 });
     fill(this.list, h("p.loading", { "aria-busy": true }, "Loading…"));
   }
 
@@ -136,11 +128,9 @@ class LogView {
 
   async read() {
     clearTimeout(this.timer);
-    const [turn, sinceMs] = [++this.turn, this.readMs && resumeTime(this.lines, this.readMs)];
-    const filter = { text: this.search.value, node: this.node.value, level: this.level.value };
-    const reply = await post({ logs: { ...filter, minutes: this.minutes.value, since_ms: sinceMs } }).catch(
-      (error) => error,
-    );
+    const turn = ++this.turn;
+    const sinceMs = this.readMs && resumeTime(this.lines, this.readMs);
+    const reply = await this.find(LINES_SHOWN, sinceMs).catch((error) => error);
     if (turn !== this.turn) return;
     if (reply instanceof Error) {
       fill(this.problems, alarm(reply.message));
@@ -151,16 +141,27 @@ class LogView {
     if (this.follow.checked && this.isOpen) this.timer = setTimeout(() => this.read(), FOLLOW_MS);
   }
 
-  add({ lines, matches, missing, now_ms }, sinceMs) {
+  // Returns the newest lines of the filter, leaving out those before notBeforeMs.
+  async find(lines, notBeforeMs = 0) {
+    const { sinceMs, untilMs } = this.period.span;
+    const filter = { text: this.search.value, node: this.node.value, level: this.level.value };
+    const reply = await post({ logs: { ...filter, since_ms: Math.max(sinceMs, notBeforeMs), until_ms: untilMs, lines } });
+    return { ...reply, isCut: reply.is_cut };
+  }
+
+  add({ lines, isCut, missing, now_ms }, sinceMs) {
+    // The older lines of a node that answers again have not been read yet.
+    const hasReturned = this.missing.some((node) => !Object.hasOwn(missing, node));
+    this.missing = Object.keys(missing);
     const silent = (node) => Object.hasOwn(missing, node) && !lines.some((each) => each.node === node);
     const kept = this.lines.filter((each) => each.at_ms < sinceMs || silent(each.node));
     // A node that lags logs an event later than the others, perhaps after it has been listed.
     const listed = new Set(kept.map((each) => each.event_key).filter(Boolean));
     const all = [...kept, ...lines.filter((each) => !listed.has(each.event_key))].sort((a, b) => a.at_ms - b.at_ms);
-    this.cut ||= matches > lines.length || all.length > LINES_MAX;
-    [this.lines, this.readMs] = [all.slice(-LINES_MAX), now_ms];
-    const gap = ([node, why]) => notice("warn", `The log of ${node} is missing or incomplete: ${why}.`);
-    fill(this.problems, Object.entries(missing).map(gap));
+    this.cut ||= isCut || all.length > LINES_SHOWN;
+    this.lines = all.slice(-LINES_SHOWN);
+    this.readMs = hasReturned ? 0 : now_ms;
+    fill(this.problems, missingNotes(missing).map((note) => notice("warn", note)));
     this.draw();
   }
 
@@ -173,26 +174,22 @@ class LogView {
 
   draw() {
     const { list, lines } = this;
-    const words = this.search.value.split(/\s+/).filter(Boolean);
-    patch(list, lines.length ? lines.map((each) => lineElement(each, words)) : empty("No lines match."));
+    const words = wordsOf(this.search);
+    const nothing = "No lines of the service log match. The output of programs is on the tab Programs.";
+    patch(list, lines.length ? lines.map((each) => lineElement(each, words)) : empty(nothing));
     if (this.atEnd) list.scrollTop = list.scrollHeight;
     this.scrollTop = list.scrollTop;
-    const count = plural(lines.length, "line");
-    fill(
-      this.footer,
-      this.cut ? `The newest ${count}; narrow the search to see older ones.` : `${count}.`,
-      " Times are in UTC. Events of the whole cluster are listed once.",
-    );
+    fill(this.footer, countText(lines.length, this.cut), " Times are in UTC. Events of the whole cluster are listed once.");
   }
 }
 
 // The tab with the resource logs of one group at a time.
-function programsTab(nodes) {
+function programsTab(state) {
   const [picker, body] = [h("div.filters"), h("div")];
   let output = null;
   async function choose(name) {
     output?.close();
-    const card = name ? new OutputCard(name, nodes, { isGroup: true }) : null;
+    const card = name ? new OutputCard(name, state, { isGroup: true }) : null;
     output = card;
     body.replaceChildren(card?.element ?? "");
     if (!card) return;
@@ -212,15 +209,15 @@ function programsTab(nodes) {
 
 export function logs(state, argument) {
   if (!may("operator")) return needsRole("Logs", "operator");
-  const save = () => download(`cluster-${fileStamp(state.health.at_ms)}.log`, () => view.lines.map(lineText).join(""));
+  const save = () => saveLines(`cluster-${fileStamp(state.health.at_ms)}.log`, () => view.find(LINES_SAVED), lineText);
   const actions = [
-    button("Save these lines", save, { icon: "download" }),
+    button("Save matching lines", save, { icon: "download" }),
     may("administrator") && button("Log settings", () => editSettings("Logging"), { icon: "edit" }),
   ];
-  const view = new LogView(state.health.nodes, argument, actions);
+  const view = new LogView(state, argument, actions);
   const tabs = new Tabs("Logs", [
     { title: "Cluster", content: view.element, refresh: () => view.open(), close: () => view.close() },
-    programsTab(state.health.nodes),
+    programsTab(state),
   ]);
   const content = [pageHeader("Logs"), tabs.list, tabs.panels];
   return { content, refresh: () => tabs.refresh(), close: () => tabs.close() };

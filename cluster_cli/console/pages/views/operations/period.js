@@ -1,9 +1,11 @@
-// The period that the History page shows: the most recent time, or a range in UTC.
+// The period of a list: the most recent time, a range in UTC, or for a log everything that is kept.
 
 import { choice, field, h } from "../../widgets/index.js";
 
 const ZOOM_MARGIN_MS = 2_000;
 const RANGE = "range";
+const ALL = "all";
+const DAY_MS = 86_400_000;
 const RECENT = [
   [10, "Last 10 minutes"],
   [60, "Last hour"],
@@ -24,8 +26,12 @@ export class Period {
   fields = [field("Period", this.select), ...this.rangeFields];
 
   // now() returns the node's time, because the browser's clock may differ from it.
-  constructor(now) {
+  constructor(now, { isLog = false } = {}) {
     this.now = now;
+    if (isLog) {
+      this.select.prepend(h("option", { value: ALL }, "All that is kept"));
+      this.select.value = ALL;
+    }
     this.select.addEventListener("input", () => this.showRange());
     this.showRange();
   }
@@ -34,15 +40,20 @@ export class Period {
     return this.select.value === RANGE;
   }
 
+  get isAll() {
+    return this.select.value === ALL;
+  }
+
   // Returns { sinceMs, untilMs }, where an untilMs of 0 means now. Throws if the range is not usable.
   get span() {
+    if (this.isAll) return { sinceMs: 0, untilMs: 0 };
     if (!this.isRange) return { sinceMs: this.now() - 60_000 * this.select.value, untilMs: 0 };
     const [sinceMs, untilMs] = [msOf(this.from), msOf(this.to)];
     if (sinceMs > 0 && sinceMs < untilMs && sinceMs < this.now()) return { sinceMs, untilMs };
     throw new Error("The range is not valid. Enter a start that is in the past and before the end.");
   }
 
-  // The options of `cluster events list` that select this period.
+  // The options of a command that select this period.
   get options() {
     return this.isRange ? { since: this.from.value, until: this.to.value } : { since: `${this.select.value}m` };
   }
@@ -61,6 +72,8 @@ export class Period {
   // The range starts out as the period that was shown last.
   showRange() {
     for (const each of this.rangeFields) each.hidden = !this.isRange;
-    if (!this.isRange) [this.from.value, this.to.value] = [inputText(this.span.sinceMs), inputText(this.now() + 999)];
+    if (this.isRange) return;
+    this.from.value = inputText(this.span.sinceMs || this.now() - DAY_MS);
+    this.to.value = inputText(this.now() + 999);
   }
 }

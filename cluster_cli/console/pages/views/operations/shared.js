@@ -1,6 +1,6 @@
 // Pieces that the pages for diagnostics and administration share.
 
-import { alarm, card, empty, fill, h, pageHeader, patch } from "../../widgets/index.js";
+import { alarm, card, download, empty, fill, h, pageHeader, patch, toast } from "../../widgets/index.js";
 
 const TYPING_PAUSE_MS = 250;
 
@@ -51,6 +51,15 @@ export function onFilterInput(clear, load) {
 export function needsRole(title, role) {
   const text = `This page needs the role ${role}. An administrator can grant it on the Access page.`;
   return { content: [pageHeader(title), card("", empty(text))] };
+}
+
+// Saves the rows of a filter. request() returns { text, notes }, and the notes say which rows the file lacks.
+export function saveExport(name, request) {
+  return download(name, async () => {
+    const { text, notes } = await request();
+    if (notes.length) toast(`${name} is incomplete`, { tone: "warn", notes });
+    return name.endsWith(".csv") ? `\ufeff${text}` : text;
+  });
 }
 
 // A time for a file name, such as 20261231-2359.

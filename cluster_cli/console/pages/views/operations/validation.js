@@ -1,9 +1,10 @@
 // The Validation page: runs the checks, and shows the findings by severity with their remedies.
 
 import { post, query } from "../../core/api.js";
-import { capitalized, timeText } from "../../core/format.js";
+import { capitalized, plural, timeText } from "../../core/format.js";
 import {
   TONE_ICONS,
+  alarm,
   button,
   card,
   cardWith,
@@ -12,6 +13,7 @@ import {
   download,
   empty,
   field,
+  fill,
   h,
   icon,
   link,
@@ -24,7 +26,6 @@ import { Panel, fileStamp } from "./shared.js";
 const TONES = { fail: "bad", warning: "warn", pass: "good" };
 const SHOWN_MAX = 20;
 const CHANGES_SHOWN = 10;
-const CHANGES_SEARCHED = 200;
 
 // A remedy that ends with a command shows it as one, with a button to copy it.
 function remedyOf(text) {
@@ -89,12 +90,14 @@ async function recurring() {
 }
 
 async function recentChanges({ cluster }) {
-  const { events, notes = [] } = await query("EventStream", "newest", CHANGES_SEARCHED, { numbered: true });
-  const changes = events
-    .filter((each) => each.who)
-    .reverse()
-    .slice(0, CHANGES_SHOWN);
-  return eventTable(changes, cluster.name, notes.join(" ") || "There are no recent changes.");
+  const filter = { since_ms: 0, until_ms: 0, object: "", who: "", level: "", changes: true, text: "" };
+  const { events, before, notes } = await post({ events: filter });
+  const shown = events.slice(0, CHANGES_SHOWN);
+  const isCut = before > 0 || events.length > shown.length;
+  return [
+    await eventTable(shown, cluster.name, notes.join(" ") || "There are no recent changes."),
+    isCut && h("p.card-footer", `These are the newest ${plural(shown.length, "change")}. The full history has the others.`),
+  ];
 }
 
 async function disks() {
@@ -102,15 +105,27 @@ async function disks() {
   return drawing && card("Disks", new DOMParser().parseFromString(drawing, "image/svg+xml").documentElement);
 }
 
+// The live state has only the first groups, or those of a search.
+async function offerAllGroups(select) {
+  const groups = await query("Group", "status");
+  const selected = select.value;
+  const names = [...new Set([...groups.map((group) => group.name), selected])].filter(Boolean);
+  const options = names.sort((a, b) => a.localeCompare(b)).map((name) => h("option", { value: name }, name));
+  select.replaceChildren(select.options[0], ...options);
+  select.value = selected;
+}
+
 export function validation(state, argument) {
   const names = new Set([...state.health.groups.map((each) => each.name), argument].filter(Boolean));
   const scope = choice([["", "The whole cluster"], ...names], argument);
+  const scopeProblem = h("div");
+  offerAllGroups(scope).catch((error) => fill(scopeProblem, alarm(`Not all groups are listed. ${error.message}`)));
   const [checks, diagnosis, storage] = [() => results(state, scope.value), recurring, disks].map(
     (each) => new Panel(each),
   );
   const changes = new Panel(() => recentChanges(state));
   const run = () => [checks.reload("Running the checks on every node…"), diagnosis.load(), storage.load()];
-  const save = () => download(`report-${fileStamp(state.health.at_ms)}.html`, () => post({ file: "report" }));
+  const save = () => download(`report-${fileStamp(state.health.at_ms)}.html`, () => post({ report: scope.value }));
   const actions = [
     button("Save report", save, { icon: "download" }),
     button("Run again", run, { icon: "restart", kind: "primary" }),
@@ -123,6 +138,7 @@ export function validation(state, argument) {
         actions,
       }),
       h("div.filters", { oninput: run }, field("Check", scope)),
+      scopeProblem,
       checks.element,
       cardWith({ title: "Recurring problems", flush: true }, diagnosis.element),
       storage.element,
