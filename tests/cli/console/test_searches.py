@@ -19,8 +19,10 @@ from tests.lab.browser import expect_text, open_page, press
 
 
 @pytest.fixture
-def console():
+def console(monkeypatch):
     """APP has failed over from NODE2, which is still down. SHOP has stayed on NODE1."""
+    for limit in ("TURN_TIMEOUT_S", "TIMEOUT_S"):  # All nodes share the readers and the processor of one.
+        monkeypatch.setattr(f"clussvc.service.queries.resource_logs.page.{limit}", 60)
     with (
         tempfile.TemporaryDirectory(prefix="console-") as name,
         fake_console(Path(name), LoggedNodes(Path(name))) as served,
@@ -128,7 +130,7 @@ def test_the_service_log_is_searched_and_saved_beyond_the_lines_that_are_shown(c
 def test_output_is_searched_by_text_and_time_and_saved(console, page):
     nodes = console.access
     nodes.print("NODE1", "APP Program", 0, ["Timeout early"])
-    nodes.print("NODE1", "APP Program", HOUR_MS, ["Timeout late", *(f"GET /{number}" for number in range(21_000))])
+    nodes.print("NODE1", "APP Program", HOUR_MS, ["Timeout late", *(f"GET /{number}" for number in range(2_500))])
     page.evaluate("location.hash = 'group=APP&tab=logs'")
     panel = page.get_by_role("tabpanel")
     expect(panel).to_contain_text("The newest 1,000 lines")
@@ -143,7 +145,7 @@ def test_output_is_searched_by_text_and_time_and_saved(console, page):
     panel.get_by_label("Search").fill("get")
     panel.get_by_label("Node").select_option("NODE1")
     panel.get_by_label("Period").select_option("all")
-    assert [f"/{number}" for number in range(21_000)] == [
+    assert [f"/{number}" for number in range(2_500)] == [
         line.split()[-1] for line in saved(page, "Save matching lines").splitlines()
     ]
 
@@ -152,7 +154,9 @@ def test_validation_offers_every_group_and_saves_the_report_of_the_chosen_one(co
     monkeypatch.setattr(console_api, "GROUPS_SHOWN", 1)
     with browser.console_page(context, console.link()) as page:
         open_page(page, "Validation")
-        expect(page.get_by_label("Check").locator("option")).to_have_text(["The whole cluster", "APP", "Cluster Group", "SHOP"])
+        expect(page.get_by_label("Check").locator("option")).to_have_text(
+            ["The whole cluster", "APP", "Cluster Group", "SHOP"]
+        )
         assert "Group APP" in saved(page, "Save report")
 
         page.get_by_label("Check").select_option("SHOP")

@@ -323,7 +323,8 @@ def test_both_syntaxes_call_a_command_with_the_same_values(line, run, monkeypatc
     monkeypatch.setattr("time.sleep", stop)
     monkeypatch.setattr("cluster_cli.commands.diagnosis.logs._logs", stop)
     if line.startswith("log "):  # An age becomes a time.
-        monkeypatch.setattr("time.time_ns", lambda now_ns=time.time_ns(): now_ns)
+        now_ns = time.time_ns()
+        monkeypatch.setattr("time.time_ns", lambda: now_ns)
     monkeypatch.setattr("cluster_cli.commands.administration.backups.passphrase_in", stop)
     monkeypatch.setattr("cluster_cli.commands.nodes.whole_cluster._start", lambda hosts: "unreachable")
     monkeypatch.setattr("cluster_cli.commands.nodes.provisioning.survey", stop)

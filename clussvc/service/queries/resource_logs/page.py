@@ -43,7 +43,8 @@ from clussvc.system.threads import in_thread
 PAGE_BYTES_MAX: Final = 200_000
 ENTRY_OVERHEAD_BYTES: Final = 100
 TIMEOUT_S: Final = 5.0
-TURN_TIMEOUT_S: Final = 1.0
+TURN_TIMEOUT_S: Final = 2.5
+"""Longer than a page of a search takes, so that two searches do not turn a third reader away."""
 SEARCH_S: Final = 1.0
 """How long one page searches backwards for its start, and how long forwards."""
 
