@@ -87,6 +87,7 @@ REPLICATED = (
     ("Node.interruptions", "INTERRUPTIONS_MAX", "the oldest goes"),
     ("Node.lacking Node.type_faults", "RESOURCE_TYPES_MAX", "each report replaces them"),
     ("Node.unready Node.second_copies", "RESOURCES_MAX", "later reports"),
+    ("Node.listener_faults", "LISTENERS_MAX", "each report replaces them"),
     ("Node.unmet_duties", "UNMET_MAX", "each report replaces them"),
     ("UnmetDuty.programs", "the programs of a duty", "each report replaces them"),
     ("Node.drained Node.withheld", "GROUPS_MAX for each drain", "the node resumes and the groups return"),

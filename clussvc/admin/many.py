@@ -29,6 +29,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.messages import Flag, Message, without_outcome
 from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.properties.listeners import LISTENERS_TOPIC
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
@@ -72,6 +73,8 @@ _READ_ONLY_METHODS: Final = (
     "round_trips_ms",
     "ask_balancer",
 )
+_READ_ONLY_TOPICS: Final = ("nlb", OVERLAPS_TOPIC, FORMER_TOPIC, LISTENERS_TOPIC, SELF_FENCING_TOPIC)
+"""The node queries that a preview may send. That of self-fencing arms nothing."""
 _MAY_CLAIM: Final = (CreateResource, SetResourceProperties, AddDependency, AddPossibleOwner, SetAllOwners, MoveResource)
 _MAY_VIOLATE: Final = (*_MAY_CLAIM, RemoveDependency, DeleteResource)
 _SUPPOSED_SECTORS: Final = 1 << 28
@@ -170,7 +173,7 @@ class WhatIfRun(DryRun):
         """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
         if question["topic"] == DUTIES_TOPIC:
             return super().inquire(question, nodes)
-        if question["topic"] in ("nlb", OVERLAPS_TOPIC, FORMER_TOPIC, SELF_FENCING_TOPIC):  # The last arms nothing.
+        if question["topic"] in _READ_ONLY_TOPICS:
             return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):
             raise self._refused()

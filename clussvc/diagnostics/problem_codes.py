@@ -95,6 +95,7 @@ GROUPS: Final = {
     "restore-test-failed": "The newest backup could not be restored, or the restored data failed a check.",
     "restore-test-skipped": "The last restore test could not run, for example for lack of space.",
     "duty-unmet": "A node lacks a program or a time zone for an optional duty, such as backups. The service runs.",
+    "listener-failed": "A node cannot serve the web console, the HTTP API or the metrics. Groups are not affected.",
     "task-failed": "A run of a scheduled task has failed, and none has succeeded since.",
     "type-unusable": "A resource type is missing, broken or of another version on a node.",
     "plugin-broken": (

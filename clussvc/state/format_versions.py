@@ -30,6 +30,7 @@ NEW_UPDATES: Final[Mapping[str, int]] = {
     "ExpectValue": 17,
     "SetAlertState": 17,
     "ReportUnmetDuties": 17,
+    "ReportListenerFaults": 17,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -99,7 +100,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
         *("fence_pending", "unfence_failure", "second_copies", "fence_ms"),
-        *("withheld", "paused_by_patch", "type_faults", "replacing", "vacant", "unmet_duties"),
+        *("withheld", "paused_by_patch", "type_faults", "replacing", "vacant", "unmet_duties", "listener_faults"),
     ),
     "Group": (
         *later_fields("group"),

@@ -28,6 +28,7 @@ from clussvc.system.http_server import HttpServer, Limits, Request, Response
 from clussvc.system.net.freebind import listen_early
 from cluster_cli.console import api
 from cluster_cli.console.confinement import take_standard_streams
+from cluster_cli.console.ending import Ending
 from cluster_cli.console.identity import ServerIdentity
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
 from cluster_cli.console.slots import Slots
@@ -53,6 +54,8 @@ RECHECK_S: Final = 30
 UNUSED_S: Final = 3_600
 """A console that was started for a link exits after being idle for this long."""
 
+NO_INDEX: Final = -1
+"""A long poll for a change since this index is answered at once."""
 REPORT_GAP_S: Final = 0.05
 SESSION_ENDED: Final = "Your session has ended."
 
@@ -73,6 +76,7 @@ class Console:
         self.pages = {f"/{each.relative_to(PAGES)}": each for each in PAGES.rglob("*") if each.suffix in KINDS}
         self.pages["/"] = PAGES / "index.html"
         self._slots = Slots(total=REQUESTS_MAX, per_holder=REQUESTS_PER_USER_MAX, wait_s=10)
+        self.ending = Ending()
         self._http_api = _http_api(settings)
         self._identity = ServerIdentity(settings)
         self.served()
@@ -113,6 +117,12 @@ class Console:
         return {"address": f"https://{url_host}:{self._settings['port']}/", "fingerprint": self._identity.fingerprint()}
 
     def _route(self, request: Request) -> Response:
+        if self.ending.successor is not None and request.target != "/ask":
+            return _refusal(503, "The console's settings have changed; try again in a moment.", "console-failed")
+        with self.ending.request():
+            return self._respond(request)
+
+    def _respond(self, request: Request) -> Response:
         if request.target.startswith("/api/"):
             response = self._http_api(request)
             return replace(response, headers={**HEADERS, **response.headers})
@@ -228,7 +238,7 @@ class Console:
                     return self._unauthorized(SESSION_ENDED)
                 session.checked_s = self.used_s
             with self._slots.held_by(session.who):
-                answer = api.answer(self._settings["socket"], session.id, address, request)
+                answer = self._answer(session, address, request)
         except TimeoutError, TooManyAttempts:
             return 503, {"error": "Too many pages are open on this node; use another node."}
         except (CommandRefused, CommandFailed) as refused:
@@ -239,6 +249,15 @@ class Console:
         except ClusterError as error:
             return 200, {"error": error.message}
         return 200, {"ok": answer}
+
+    def _answer(self, session: Grant, address: str, request: Mapping[str, Any]) -> Any:
+        """Answer a request. The long poll of a page also tells it whether this console is ending."""
+        if "watch" not in request:
+            return api.answer(self._settings["socket"], session.id, address, request)
+        if self.ending.successor is not None:
+            request = {"watch": [NO_INDEX, *request["watch"][1:]]}
+        answer = api.answer(self._settings["socket"], session.id, address, request)
+        return {**answer, "successor": self.ending.successor}
 
 
 def _browser_of(body: Mapping[str, Any]) -> str:
@@ -291,6 +310,9 @@ def main() -> None:
     while settings["stays"] or time.monotonic() < console.used_s + UNUSED_S:
         if select.select([orders], [], [], 60)[0]:
             if not (body := json.loads(orders.readline() or "{}")):
+                return
+            if "successor" in body:
+                console.ending.finish(body["successor"])
                 return
             if "addresses" in body:
                 problems = console.serve_cluster_hosts(body["addresses"], body["names"])

@@ -224,6 +224,7 @@ class FakeAccess:
             "self_fence": True,
             "shortcomings": [],
             "mute_devices": {},
+            "obstacle": "",
         }
         if question.get("topic") == "restart":
             well = self._restart(*nodes, question["process"])

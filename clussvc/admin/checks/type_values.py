@@ -18,6 +18,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.duties import cluster_duty_refusal, resource_duty_refusal
+from clussvc.admin.checks.network.listeners import listener_refusal
 from clussvc.admin.checks.property_mistakes import changed_clusters, mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
@@ -77,6 +78,7 @@ def type_refusal(
         refusal = None  # The deployment names the mistakes in its notes.
     for desired in changed_clusters(config, update):
         refusal = refusal or cluster_duty_refusal(access, config, desired, notes)
+        refusal = refusal or listener_refusal(access, config, desired, notes)
     for resource, names in changed_resources(config, update):
         outcome = _Outcome(notes)
         objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, outcome)

@@ -20,6 +20,7 @@ log = logging.getLogger(__name__)
 
 PROPERTY = "MetricsPort"
 """The private cluster property. If it is 0 or unset, metrics are off."""
+RETRY_S = 5.0
 
 
 class MetricsSwitch:
@@ -29,6 +30,8 @@ class MetricsSwitch:
         self._access = access
         self._host = host
         self._wanted: object = None
+        self._superseded = threading.Event()
+        """Set when the value that is wanted now is no longer wanted."""
         self._lock = threading.Lock()
         self._server: MetricsServer | None = None
         self.problem = ""
@@ -39,11 +42,14 @@ class MetricsSwitch:
         wanted = next((value for name, value in config.private.items() if name.casefold() == PROPERTY.casefold()), None)
         if wanted != self._wanted:
             self._wanted = wanted
-            threading.Thread(target=self._change, name="metrics-switch", daemon=True).start()
+            self._superseded.set()
+            self._superseded = threading.Event()
+            threading.Thread(target=self._apply, args=(self._superseded,), name="metrics-switch", daemon=True).start()
 
     def stop(self) -> None:
         """Stop the metrics server."""
         self._wanted = None
+        self._superseded.set()
         self._change()
 
     @property
@@ -51,20 +57,27 @@ class MetricsSwitch:
         """The port on which metrics are served, or None."""
         return self._server.port if self._server is not None else None
 
+    def _apply(self, superseded: threading.Event) -> None:
+        """Apply the property, and try again until the server runs: its port may be freed."""
+        self._change()
+        while self.problem and not superseded.wait(RETRY_S):
+            self._change()
+
     def _change(self) -> None:
         with self._lock:
             if self._server is not None:
                 self._server.stop()
                 self._server = None
-            self.problem = ""
             try:
                 port = _port(self._wanted)
                 if port:
                     self._server = self._serve(port)
                     log.info("metrics.served at %s:%s", self._host, port)
+                self.problem = ""
             except ClusterError as error:
+                if error.message != self.problem:
+                    log.warning("metrics.refused: %s", error.message)
                 self.problem = error.message
-                log.warning("metrics.refused: %s", error.message)
 
     def _serve(self, port: int) -> MetricsServer:
         from clussvc.admin.metrics.server import MetricsServer

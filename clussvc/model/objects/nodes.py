@@ -42,6 +42,17 @@ class UnmetDuty:
         return f"install the package {self.package}"
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListenerFault:
+    """Why a node cannot serve the web console or the metrics."""
+
+    listener: str
+    """The name of a :class:`clussvc.model.properties.listeners.Listener`."""
+    cause: str
+    remedy: str
+    """Both are clauses."""
+
+
 @tagged("Node")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Node:
@@ -148,6 +159,8 @@ class Node:
     """The private properties that the user has marked as secret."""
     unmet_duties: tuple[UnmetDuty, ...] = ()
     """What it lacks for optional duties, as last reported."""
+    listener_faults: tuple[ListenerFault, ...] = ()
+    """Why it cannot serve the web console or the metrics, as last reported."""
 
     @property
     def state(self) -> NodeState:

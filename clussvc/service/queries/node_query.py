@@ -22,6 +22,7 @@
   ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints; a resource
              that runs on the node is checked only if it is listed in ``restarting``
   duties     what the node lacks for optional duties; see :mod:`clussvc.service.resource_types.duties`
+  listeners  the ``obstacle`` to a port or a certificate; see :mod:`clussvc.service.queries.listeners`
   check ...  see :mod:`clussvc.service.queries.config_checks`
   check-now  see :mod:`clussvc.plugin.sdk.sockets.check_socket`
   command    see :mod:`clussvc.rollouts.deployment.node.launcher`

@@ -10,12 +10,16 @@ from clussvc.admin.server import AdminServer
 from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.consensus.transport.named_certificate import load_named_certificate
 from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.properties.listeners import CONSOLE, METRICS
 from clussvc.plugin.replica_admin.restore_tests.scheduler import RestoreTestScheduler
 from clussvc.rollouts.patching.node.scheduler import PatchScheduler
 from clussvc.service.admin_backend import AdminBackend
+from clussvc.service.queries.listeners import answer_listeners
 from clussvc.service.runtime import SystemClock
 from clussvc.service.workers.audit import AuditTrail
 from clussvc.service.workers.console import ConsoleManager
+from clussvc.service.workers.listener_watch import ListenerWatch
 from clussvc.service.workers.operations import OperationWorker
 from clussvc.service.workers.volume_repair import VolumeRepairWorker
 from clussvc.setup.node_config import NodeConfig
@@ -31,6 +35,8 @@ class Administration:
         self._server = AdminServer(backend, file.socket, _tls_settings(file))
         self.metrics = MetricsSwitch(backend, file.addresses[0])
         self.console = ConsoleManager(file)
+        has_failed = {CONSOLE: lambda: bool(self.console.problem), METRICS: lambda: bool(self.metrics.problem)}
+        self._listener_watch = ListenerWatch(backend, NodeId(file.node_id), file.addresses[0], has_failed)
         self.audit = AuditTrail(backend, clock, record_to_log)
         self._operations = OperationWorker(backend)
         self._volume_repair = VolumeRepairWorker(backend)
@@ -50,12 +56,14 @@ class Administration:
         self._server.update_config(config)
         self.console.update_config(config)
         self.console.sessions.on_config(config)
+        self._listener_watch.update_config(config)
 
     def update_config(self, config: Config) -> None:
         """Act on a new configuration."""
         self.metrics.on_config(config)
         self._server.update_config(config)
         self.console.update_config(config)
+        self._listener_watch.update_config(config)
         self.audit.update_config(config)
         self._operations.update_config(config)
         self._volume_repair.update_config(config)
@@ -68,9 +76,14 @@ class Administration:
         self._volume_repair.stop()
         self._patch_scheduler.stop()
         self._restore_tests.stop()
+        self._listener_watch.stop()
         self._server.stop()
         self.metrics.stop()
         self.console.stop()
+
+    def answer_listeners(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Answer the node query about a new port or certificate."""
+        return answer_listeners(question, self._node_config.addresses[0], (self.console.port, self.metrics.port))
 
     def answer_patch(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
         """Answer the node query of a patch run."""

@@ -15,6 +15,7 @@ from clussvc.consensus.transport.stream_tcp import StreamCallbacks
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.model.ids import NodeId
 from clussvc.model.patching.runs import PATCH_TOPIC
+from clussvc.model.properties.listeners import LISTENERS_TOPIC
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.resources.types.nlb.host.manager import NlbHostManager
@@ -291,6 +292,7 @@ class Parts:
             **of_quorum.topics,
             "nlb": self.balancers.answer,
             "http-api": self.administration.console.http_api_state,
+            LISTENERS_TOPIC: self.administration.answer_listeners,
             "samples": self.sampler.answer,
             SELF_FENCING_TOPIC: self.fencing.self_fencing.answer,
             PERMIT_TOPIC: self.permits.answer,

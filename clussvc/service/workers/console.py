@@ -6,6 +6,7 @@ The process receives its settings and the tickets of sign-in links through a pip
 
 from __future__ import annotations
 
+import contextlib
 import json
 import secrets
 import select
@@ -21,15 +22,18 @@ from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError, error_text
 from clussvc.model.ids import NodeId
+from clussvc.model.properties.listeners import CONSOLE_PORT_DEFAULT, Listener, console_listener
 from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
 from clussvc.setup.node_config import NodeConfig
 
 PROPERTIES: Final = ("ConsolePort", "ConsoleCertificate", "ConsolePasswords", "HttpApi")
-DEFAULT_PORT: Final = "3345"
+DEFAULT_PORT: Final = str(CONSOLE_PORT_DEFAULT)
 REPLY_TIMEOUT_S: Final = 30.0
+FINISH_TIMEOUT_S: Final = 15.0
+"""How long a process with outdated settings may take to answer its last requests."""
 CHECK_S: Final = 5.0
 """How often a process that should always run is started again if it has ended."""
-RETRY_S: Final = 30.0
+RETRY_S: Final = 15.0
 """The pause after it has failed to start."""
 
 log = structlog.get_logger()
@@ -43,13 +47,20 @@ class ConsoleManager:
         self._node_config = file
         self._lock = threading.Lock()
         self._wanted = self._settings = dict.fromkeys(PROPERTIES, "")
+        self._listener: Listener | None = None
+        """The server that the wanted settings ask for."""
         self._hosts = ClusterHosts()
         self._served_hosts = ClusterHosts()
         """Those that the process knows. It takes new ones without a restart, which would end its sessions."""
         self._process: subprocess.Popen[str] | None = None
         self._stopped = threading.Event()
-        self._problem = ""
+        self.problem = ""
         """Why the process could not be started."""
+
+    @property
+    def port(self) -> int | None:
+        """The port that the process has, or None."""
+        return int(self._settings["ConsolePort"] or DEFAULT_PORT) if self._is_running() else None
 
     def update_config(self, config: Config) -> None:
         """Apply the console settings of a new configuration. Does not block."""
@@ -59,7 +70,9 @@ class ConsoleManager:
         hosts = cluster_hosts(config)
         if wanted != self._wanted or hosts != self._hosts:
             self._hosts = hosts
+            self._listener = console_listener(config)
             self._wanted = wanted
+            self.problem = ""
             threading.Thread(target=self._supervise, args=(wanted,), name="console", daemon=True).start()
 
     def http_api_state(self, _question: Mapping[str, Any]) -> dict[str, Any]:
@@ -67,7 +80,7 @@ class ConsoleManager:
         # The lock is held while the process starts.
         with self._lock:
             if not self._is_running() or self._settings["HttpApi"] != "1":
-                return {"problem": self._problem or "The console's process is not running."}
+                return {"problem": self.problem or "The console's process is not running."}
             host, port = self._node_config.addresses[0], self._settings["ConsolePort"] or DEFAULT_PORT
         return {"url": f"https://{f'[{host}]' if ':' in host else host}:{port}/api/v1"}
 
@@ -88,11 +101,24 @@ class ConsoleManager:
         self._stopped.set()
         self._end_process()
 
+    def _finish_process(self) -> None:
+        """Let the process answer the request that has changed its settings, and tell its pages what follows it."""
+        process, listener = self._process, self._listener
+        if process is not None and self._is_running():
+            successor = {"port": listener.port, "starts": listener.is_permanent} if listener else {"port": 0}
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.communicate(f"{json.dumps({'successor': successor})}\n", timeout=FINISH_TIMEOUT_S)
+        self._end_process()
+
     def _end_process(self) -> None:
         process, self._process = self._process, None
         if process is not None:
             process.kill()
-            process.communicate()
+            process.wait()
+            for pipe in (process.stdin, process.stdout):
+                assert pipe is not None
+                with contextlib.suppress(OSError):
+                    pipe.close()
             self.sessions.end_all(links=False)
 
     def _supervise(self, wanted: Mapping[str, str]) -> None:
@@ -101,17 +127,17 @@ class ConsoleManager:
             with self._lock:
                 if not _is_permanent(self._wanted):
                     if self._settings != self._wanted:
-                        self._end_process()
+                        self._finish_process()
                     if not self._is_running() or self._served_hosts == self._hosts:
                         return
                 try:
                     self._ensure_running()
-                    self._problem = ""
+                    self.problem = ""
                 except ClusterError as error:
-                    if error.message != self._problem:
+                    if error.message != self.problem:
                         log.warning("console.refused", because=error.message)
-                    self._problem = error.message
-            self._stopped.wait(RETRY_S if self._problem else CHECK_S)
+                    self.problem = error.message
+            self._stopped.wait(RETRY_S if self.problem else CHECK_S)
 
     def _is_running(self) -> bool:
         process = self._process
@@ -128,7 +154,9 @@ class ConsoleManager:
                 log.warning("console.refused", because=problem)
 
     def _start_process(self) -> None:
-        self._end_process()
+        self._finish_process()
+        if self._stopped.is_set():
+            raise ClusterError("console-failed", "The console cannot be served: the service is stopping.")
         self._served_hosts = ClusterHosts()
         self._settings, file, port = self._wanted, self._node_config, self._wanted["ConsolePort"]
         own: dict[str, object] = {"host": file.addresses[0], "port": port or DEFAULT_PORT, "cluster": file.cluster_id}

@@ -129,6 +129,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.SetSyncSet: sync_set.set_sync_set,
     updates.ReportReplicaStatus: sync_set.report_replica_status,
     updates.ForcePrimary: sync_set.force_primary,
+    updates.ReportListenerFaults: resource_types.report_listener_faults,
     updates.ReportUnmetDuties: resource_types.report_unmet_duties,
     updates.ReportSecondCopies: resource_types.report_second_copies,
     updates.ReportUnready: resource_types.report_unready,

@@ -11,6 +11,7 @@ from clussvc.model.facts.changes.objects import TypePropertiesSet
 from clussvc.model.facts.changes.resources import TypeDeleted, TypeRegistered
 from clussvc.model.messages import Message
 from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.listeners import LISTENERS_MAX
 from clussvc.model.properties.reading import common_values
 from clussvc.model.records import Record
 from clussvc.model.reports import (
@@ -37,6 +38,7 @@ from clussvc.state.result import BY_ADMINISTRATOR, Accepted, Result, event_recor
 from clussvc.state.updates import (
     DeleteType,
     RegisterType,
+    ReportListenerFaults,
     ReportMissingTypes,
     ReportSecondCopies,
     ReportUnmetDuties,
@@ -227,6 +229,14 @@ def report_unmet_duties(config: Config, update: ReportUnmetDuties) -> Result:
         return node
     unmet = tuple(lack for lack in update.unmet if lack.resource is None or lack.resource in config.resources)
     return Accepted(config=with_node(config, replace(node, unmet_duties=unmet[:UNMET_MAX])))
+
+
+def report_listener_faults(config: Config, update: ReportListenerFaults) -> Result:
+    """Store why a node cannot serve the web console or the metrics. Only status reads it."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    return Accepted(config=with_node(config, replace(node, listener_faults=update.faults[:LISTENERS_MAX])))
 
 
 def report_second_copies(config: Config, update: ReportSecondCopies) -> Result:

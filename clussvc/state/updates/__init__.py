@@ -128,6 +128,7 @@ from clussvc.state.updates.replicas import ForcePrimary, ReportReplicaStatus, Se
 from clussvc.state.updates.resource_types import (
     DeleteType,
     RegisterType,
+    ReportListenerFaults,
     ReportMissingTypes,
     ReportSecondCopies,
     ReportUnmetDuties,
@@ -264,6 +265,7 @@ Update = (
     | ReportUnready
     | ReportSecondCopies
     | ReportUnmetDuties
+    | ReportListenerFaults
     | CreateResource
     | DeleteResource
     | SetResourceProperties

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.objects.nodes import UnmetDuty
+from clussvc.model.objects.nodes import ListenerFault, UnmetDuty
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.tags import tagged
 
@@ -67,6 +67,15 @@ class ReportUnmetDuties:
 
     node: NodeId
     unmet: tuple[UnmetDuty, ...]
+
+
+@tagged("ReportListenerFaults")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportListenerFaults:
+    """A node reports why it cannot serve the web console or the metrics. Replaces its previous report."""
+
+    node: NodeId
+    faults: tuple[ListenerFault, ...]
 
 
 @tagged("ReportSecondCopies")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 from types import SimpleNamespace
 
 from clussvc.model.config import Config
@@ -12,6 +13,7 @@ from tests.waiting import wait_until
 
 class Process:
     exit_code = None
+    stdin = stdout = io.StringIO()
 
     def poll(self):
         return self.exit_code
@@ -19,7 +21,10 @@ class Process:
     def kill(self):
         self.exit_code = -9
 
-    def communicate(self):
+    def communicate(self, order, timeout):
+        self.exit_code = -1
+
+    def wait(self):
         pass
 
 

@@ -28,7 +28,7 @@ export function drawFrame() {
   drawNavigation();
   drawAccount();
   drawBar();
-  for (const each of globalThis.document.querySelectorAll("#alarm, .dialog-warning")) fill(each, warning());
+  for (const each of globalThis.document.querySelectorAll("#alarm, .dialog-warning")) patch(each, warning());
   element("main").classList.toggle("stale", Boolean(state.error));
   if (!health) return;
   globalThis.document.title = `${cluster.name}: ${state.error ? "no connection" : health.headline}`;
@@ -38,8 +38,18 @@ export function drawFrame() {
   headline = health.headline;
 }
 
+// The console's settings have changed, and its process ends; see console/ending.py.
+function successorNotice({ port, starts }) {
+  if (!port) return "The console was turned off. To turn it on, run 'cluster config unset ConsolePort' on a node.";
+  if (!starts) return "The console now runs only on demand. Run 'cluster console' on a node, and open the new link.";
+  const address = Object.assign(new URL(location), { port });
+  if (address.origin === location.origin) return "The console restarts with its new settings. Sign in again then.";
+  return ["The console has moved. Continue at ", h("a", { href: address.href }, `${address.origin}/`), "."];
+}
+
 function warning() {
-  const { cluster, error } = state;
+  const { cluster, error, successor } = state;
+  if (successor) return successorNotice(successor);
   if (error) {
     const advice = "If the node has restarted, run 'cluster console' on it and open the new link.";
     return `${error} This page shows the last known state. ${advice} Otherwise try the console of another node.`;

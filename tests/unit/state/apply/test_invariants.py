@@ -17,7 +17,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.networks import Interface
-from clussvc.model.objects.nodes import UnmetDuty
+from clussvc.model.objects.nodes import ListenerFault, UnmetDuty
 from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.outages.open_incidents import AlertState
@@ -104,6 +104,7 @@ from clussvc.state.updates import (
     ReportInterfaces,
     ReportInterruption,
     ReportLeaseNeed,
+    ReportListenerFaults,
     ReportMissingTypes,
     ReportNodeFault,
     ReportNodeOutage,
@@ -364,6 +365,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         node=NODES,
         unmet=st.tuples(st.builds(UnmetDuty, resource=st.none() | RESOURCES, package=st.just("tzdata"))),
     ),
+    st.builds(ReportListenerFaults, node=NODES, faults=st.tuples(st.builds(ListenerFault))),
     st.builds(ReportSecondCopies, node=NODES, resources=st.dictionaries(RESOURCES, st.just("it runs"), max_size=2)),
     st.builds(ReportUnready, node=NODES, resources=st.dictionaries(RESOURCES, st.just("no disk."), max_size=2)),
     st.builds(

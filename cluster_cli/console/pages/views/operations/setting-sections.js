@@ -40,13 +40,14 @@ export function specsOf(title, { known, lines }) {
   return specs.map((spec) => fitted(spec, lines));
 }
 
+export const introOf = (title) =>
+  title === "Console and metrics" && "Changing a console setting restarts the console and signs everyone out.";
+
 export function editSettings(title) {
   const load = async () => {
     const stored = await loadStored();
     const specs = specsOf(title, withUsualNames(stored));
     return propertyForm({ ask: ASK, specs, lines: stored.lines }, title === OTHER ? extraProperties() : null);
   };
-  const intro =
-    title === "Console and metrics" && "Changing a console setting restarts the console and signs everyone out.";
-  return openEditor(title, load, { intro, done: "The settings were saved" });
+  return openEditor(title, load, { intro: introOf(title), done: "The settings were saved" });
 }

@@ -21,7 +21,7 @@ import {
   table,
 } from "../../widgets/index.js";
 import { inBackground, propertyFacts } from "../groups/details.js";
-import { editSettings, loadSettings, sectionTitles, specsOf } from "./setting-sections.js";
+import { editSettings, introOf, loadSettings, sectionTitles, specsOf } from "./setting-sections.js";
 import { Panel } from "./shared.js";
 
 const MAINTENANCE_TIMES = [
@@ -90,7 +90,7 @@ function settingsCard(title, loaded, ...actions) {
     const text = displayed(spec, stored?.value ?? spec.default);
     const unset = command("config unset", { property: spec.name, private: true });
     const unchanged = [shown("cluster", "", PRIVATE + spec.name, stored?.value ?? null)];
-    const reset = action("Reset", unset, { subject: spec.name, role: "administrator", unchanged });
+    const reset = action("Reset", unset, { subject: spec.name, role: "administrator", unchanged, intro: introOf(title) });
     return [
       h("span", spec.name, spec.help && h("div.muted", spec.help)),
       stored ? h("span.lines", text) : h("span.muted", spec.default === null ? "Not set" : `${text} (default)`),
