@@ -13,13 +13,14 @@ import re
 import shutil
 import signal
 import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.redaction import Redactor, texts_of_property
-from clussvc.model.security.secrets import is_secret_parameter
+from clussvc.model.security.secrets import MASK, is_secret_parameter
+from clussvc.model.security.value_search import LENGTH_MIN
 from clussvc.plugin import masking
 from clussvc.system.host.distribution import package_hint
 from clussvc.system.process.programs import communicate
@@ -64,10 +65,22 @@ class AgentRun:
     def error_text(self) -> str:
         """The agent's error lines, or else its last line of output; empty if it printed nothing."""
         printed = Redactor(self.secrets).by_value(self.errors.strip() or self.output)
+        printed = _without_short_secrets(printed, self.secrets)
         lines = [_TIMESTAMP.sub("", _printable(line)) for line in printed.splitlines()]
         lines = [line for line in lines if line and _ERROR_PREFIX.sub("", line) not in _BOILERPLATE]
         errors = [_ERROR_PREFIX.sub("", line) for line in lines if _ERROR_PREFIX.match(line)]
         return masking.head("; ".join(dict.fromkeys(errors) or lines[-1:]), DETAIL_LENGTH_MAX)
+
+
+def _without_short_secrets(text: str, secrets: Iterable[str]) -> str:
+    """Mask the secrets that are too short for a search in any text, where they are a word or follow an option.
+
+    Within another word, the mask would reveal the secret.
+    """
+    for secret in secrets:
+        if secret.strip() and len(secret) < LENGTH_MIN:
+            text = re.sub(rf"(?:(?<![^\W_])|(?<=\s-\w)){re.escape(secret)}(?![^\W_])", MASK, text)
+    return text
 
 
 def _printable(line: str) -> str:
