@@ -26,6 +26,7 @@ import json
 import os
 import secrets
 import select
+import shlex
 import signal
 import time
 import uuid
@@ -215,14 +216,16 @@ def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
     refuse_half_cleaned(path)
     for sign in (path, data / "birth.json"):
         if sign.exists():
-            name = ""
+            name, node = "", "NODE"
             with contextlib.suppress(ClusterError, OSError, ValueError):
-                name = f" {read_node_config(path).cluster!r}"
+                file = read_node_config(path)
+                name, node = f" {file.cluster!r}", shlex.quote(file.node)
             target = f", so it cannot be set up again for {wanted!r}" if wanted else ""
             raise ClusterError(
                 "already-a-node",
-                f"this machine is already a node of the cluster{name} ({sign} exists){target};"
-                " to reset it, run 'cluster node stop NODE' and then 'cluster node force-cleanup NODE'",
+                f"this machine is already a node of the cluster{name} ({sign} exists){target}."
+                " If it was evicted, or should leave that cluster, stop its service if that runs (systemctl stop"
+                f" clussvc), and run 'cluster node force-cleanup {node} --force'",
             )
 
 
@@ -281,7 +284,7 @@ def read_bootstrap(file: NodeConfig) -> Bootstrap:
             "birth-damaged",
             f"{path} is missing or damaged ({error_text(error)}); restore it from a backup, or evict the node "
             f"from another one ('cluster node evict {file.node}'), clean it up ('cluster node force-cleanup"
-            f" {file.node}'), and join again",
+            f" {file.node} --force'), and join again",
         ) from error
 
 

@@ -170,7 +170,7 @@ def _refuse_other_node(wanted: str, own: str) -> None:
         raise ClusterError(
             "another-node",
             f"{wanted} cannot be cleaned up from here: {whose}, and only a node itself can reach its files. Run "
-            f"'cluster node force-cleanup {wanted}' on {wanted} itself, or remove it from the"
+            f"'cluster node force-cleanup {wanted} --force' on {wanted} itself, or remove it from the"
             " cluster with 'cluster node "
             f"evict {wanted}'",
         )

@@ -30,7 +30,7 @@ def mark_clone(file: NodeConfig, original: str) -> str:
     return (
         f"this machine is a clone of {file.node}, which was found running on the machine with the MAC address "
         f"{original}. Give this one another IP address, and run 'cluster node force-cleanup"
-        " NODE' on it. If it is meant to "
+        f" {file.node} --force' on it. If it is meant to "
         f"replace the original, shut that down for good and delete {file.data / CLONE_NAME}"
     )
 

@@ -92,7 +92,7 @@ def refuse_half_cleaned(path: Path) -> None:
         raise ClusterError(
             "cleanup-unfinished",
             "a cleanup of this node was started but not finished, so the node is unusable. Finish it with 'cluster "
-            f"node force-cleanup NODE' (or 'clussvc forcecleanup --config {path}'); then this"
+            f"node force-cleanup NODE --force' (or 'clussvc forcecleanup --config {path}'); then this"
             " machine can join a cluster",
         )
 

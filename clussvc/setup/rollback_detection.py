@@ -76,7 +76,7 @@ def refuse_outdated(file: NodeConfig) -> None:
             "node-outdated",
             f"{mark.read_text(errors='replace')}. It knows none of the other nodes, and would run their resources a "
             f"second time. Evict it from one of them ('cluster node evict {file.node}'), clean it up ('cluster node "
-            f"force-cleanup {file.node}'), and join again",
+            f"force-cleanup {file.node} --force'), and join again",
         )
 
 

@@ -144,7 +144,8 @@ class _Wait:
             raise ClusterError(
                 "node-evicted",
                 f"this node was evicted from the cluster {self._file.cluster} (according to "
-                f"{self._peers.names([self._peers.evicted_by])}); run 'cluster node force-cleanup {self._file.node}'",
+                f"{self._peers.names([self._peers.evicted_by])});"
+                f" run 'cluster node force-cleanup {self._file.node} --force'",
             )
         offered = self._peers.offered
         if offered is not None and self._may_follow(offered):

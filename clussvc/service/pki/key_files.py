@@ -18,7 +18,7 @@ def read_key(path: Path) -> bytes:
         raise ClusterError(
             "key-missing",
             f"cannot read {path}: {error.strerror}; restore the directory {path.parent} from a backup, or evict this "
-            "node from another one, clean it up ('cluster node force-cleanup NODE'), and join again",
+            "node from another one, clean it up ('cluster node force-cleanup NODE --force'), and join again",
         ) from error
 
 
@@ -38,5 +38,6 @@ def load_tls_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
         raise ClusterError(
             "key-damaged",
             f"the certificates or keys in {directory} cannot be used ({error}); restore the directory from a backup, "
-            "or evict this node from another one, clean it up ('cluster node force-cleanup NODE'), and join again",
+            "or evict this node from another one, clean it up ("
+            "'cluster node force-cleanup NODE --force'), and join again",
         ) from error

@@ -21,13 +21,14 @@ REJOIN_REMEDY = (
     "Start it with 'cluster node start NAME --resetquorumlog' "
     "and run 'cluster quorum renew-log' on another node. If that is not possible, "
     "evict the node from the cluster ('cluster node evict NAME' on another node), clean it up on its own machine "
-    "('cluster node force-cleanup NODE'), and add it again."
+    "('cluster node force-cleanup NODE --force'), and add it again."
 )
 """The remedy for a node that has lost its Raft log. It must not vote under its old identity."""
 
 WRONG_DIRECTORY_REMEDY = (
     "Set 'data' in the node's configuration file to its own data directory. If that is lost, evict the node "
-    "('cluster node evict NAME' on another node), clean it up on its own machine ('cluster node force-cleanup NODE'), "
+    "('cluster node evict NAME' on another node), clean it up on its own machine ("
+    "'cluster node force-cleanup NODE --force'), "
     "and add it again."
 )
 """The remedy for a node that finds the files of another node."""

@@ -128,7 +128,7 @@ class DiskOfOtherCluster(NeedsRecovery, code="quorum-disk-of-other-cluster"):
         return (
             f"{self.device} is not the quorum disk of this cluster but of cluster {self.cluster!r}. {SAME_DISK_HINT}. "
             f"If that cluster has taken over the disk, {FORCE_QUORUM_HINT}; if this machine should join that cluster, "
-            "clean it up first with 'cluster node force-cleanup NODE'"
+            "clean it up first with 'cluster node force-cleanup NODE --force'"
         )
 
 
@@ -139,7 +139,7 @@ class DiskReinitialized(NeedsRecovery, code="quorum-disk-reinitialized"):
         return (
             "the quorum disk was reinitialized for another cluster or quorum. Start any other node, from which this "
             f"one learns the current quorum; if there is none, {FORCE_QUORUM_HINT}. To remove this node from its "
-            "cluster, run 'cluster node force-cleanup NODE'"
+            "cluster, run 'cluster node force-cleanup NODE --force'"
         )
 
 

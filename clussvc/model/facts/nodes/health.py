@@ -86,7 +86,8 @@ class KeysDiffer(Fact, code="keys-differ"):
     def wording(self) -> str:
         return (
             f"{self.node} and {self.observer} have different keys ({self.error}). A node that was restored to a state "
-            "before 'cluster certificate rotate-keys' cannot rejoin: evict it, run 'cluster node force-cleanup NODE' "
+            "before 'cluster certificate rotate-keys' cannot rejoin: evict it, run "
+            "'cluster node force-cleanup NODE --force' "
             "on it, and add it again"
         )
 
