@@ -15,6 +15,8 @@ class Syntax(Enum):
 
     LINUX = "linux"
     CLUSTER_EXE = "cluster.exe"
+    CONSOLE = "console"
+    """The web console names its own controls instead of options, and shows commands in the Linux style."""
 
 
 COMMANDS: Final = {
@@ -37,7 +39,7 @@ COMMANDS: Final = {
     "node clear-quarantine": ("{0}", "node {0} /clearquarantine"),
     "node confirm-down": ("{0} --force", "node {0} /confirmdown"),
     "node evict": ("{0}", "node {0} /evict"),
-    "node force-cleanup": ("{0}", "node {0} /forcecleanup"),
+    "node force-cleanup": ("{0} --force", "node {0} /forcecleanup"),
     "node replace": ("{0}", "node {0} /replace"),
     "node resume": ("{0}", "node {0} /resume"),
     "node set": ("{0} {1}", "node {0} /prop {1}"),
@@ -66,6 +68,7 @@ FLAGS: Final = {
     "confirm": ("--force", "/yes"),
     "credential-file": ("--credential-file FILE", "/secretfile:credential=FILE"),
     "dry-run": ("--dry-run", "/whatif"),
+    "erase": ("--erase", "/erase"),
     "force": ("--force", "/force"),
     "unencrypted": ("--unencrypted", "/unencrypted"),
     "passphrase-file": ("--passphrase-file FILE", "/passphrasefile:FILE"),
@@ -74,6 +77,16 @@ FLAGS: Final = {
     "prune": ("--prune", "/prune"),
 }
 """Each option in the Linux style and in the cluster.exe syntax."""
+
+CONTROLS: Final = {
+    "credential-file": "the field Credential",
+    "erase": "the check box “Erase the disk”",
+    "passphrase-file": "the field Passphrase",
+    "path": "the field Disk",
+    "private": "its field",
+    "unencrypted": "the check box “Do not encrypt”",
+}
+"""The controls of the web console that stand for options."""
 
 
 def command(*words: str) -> str:
@@ -151,6 +164,8 @@ class Flag:
     def spelled(self, syntax: Syntax) -> str:
         """Return the option as it is typed."""
         linux, cluster_exe = FLAGS[self.name]
+        if syntax is Syntax.CONSOLE:
+            return CONTROLS.get(self.name, linux)
         return linux if syntax is Syntax.LINUX else cluster_exe
 
     def __str__(self) -> str:

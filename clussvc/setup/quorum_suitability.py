@@ -16,6 +16,7 @@ from clussvc.consensus.devices.discovery import DeviceFacts
 from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import Flag, Listed, Message
 from clussvc.model.ports.devices import QuorumDevice, Registrants
 from clussvc.quorum.disk.layout import (
     FIRST_AREA_SECTOR,
@@ -84,9 +85,14 @@ def check_free(
     """
     objections = [*_content(location, facts, device, cluster_id), *_reserved(location, device, cluster_id, node)]
     if objections and not erase:
-        raise ClusterError("device-unsuitable", " ".join(objections))
+        raise ClusterError("device-unsuitable", Message("{objections}", objections=Listed(objections, " ")))
     if objections:
         _refuse_if_in_use(location, device, pause)
+
+
+def _around_erase(before: str, after: str) -> Message:
+    """Return a text that names the option to erase the disk, which each front end spells in its own way."""
+    return Message("{before} {option} {after}", before=before, option=Flag("erase"), after=after)
 
 
 # --- Existing data ----------------------------------------------------------------------------------------------------
@@ -98,10 +104,11 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
     except ClusterError as error:
         if error.code != "quorum-damaged":
             raise
-        return [
+        text = (
             f"{location} was the quorum disk of a cluster, and {error.message}. If it still is, have a node of that"
-            " cluster start with --resetquorumlog; else use --erase to overwrite it, or choose another disk."
-        ]
+            " cluster start with --resetquorumlog; else use"
+        )
+        return [_around_erase(text, "to overwrite it, or choose another disk.")]
     if block is not None and block.left:
         # Its former cluster has moved to another quorum.
         return []
@@ -111,19 +118,21 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
         # Not all data has a known signature, and iSCSI disks are not scanned for signatures.
         facts = replace(facts, signature="data")
     if facts.signature:
-        return [f"{location} holds {facts.signature}; use --erase to overwrite it, or choose another disk."]
+        return [_around_erase(f"{location} holds {facts.signature}; use", "to overwrite it, or choose another disk.")]
     return []
 
 
 def _describe_owner(location: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
-        return (
+        return _around_erase(
             f"{location} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
-            "not the current one, use --erase to overwrite it; otherwise choose another disk."
+            "not the current one, use",
+            "to overwrite it; otherwise choose another disk.",
         )
-    return (
+    return _around_erase(
         f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone,"
-        " or has another quorum now, use --erase to overwrite it; else choose another disk."
+        " or has another quorum now, use",
+        "to overwrite it; else choose another disk.",
     )
 
 
@@ -141,19 +150,15 @@ def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId
     if known is None:
         if _can_be_reserved(device, reservation_key(cluster_id, node, 0)):
             return []
-        return [
-            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, --erase "
-            "clears the reservation; otherwise choose another disk."
-        ]
+        text = f"{location} is reserved by another machine, and does not report which. If it is no longer in use,"
+        return [_around_erase(text, "clears the reservation; otherwise choose another disk.")]
     foreign = sorted(key for key in known.all if not _is_ours(key, cluster_id))
     if not foreign:
         return []
     keys = ", ".join(f"{key:#x}" for key in foreign[:4]) + (" and others" if len(foreign) > 4 else "")
     what = "is reserved by" if known.holder in foreign else "is registered by"
-    return [
-        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, --erase clears that; "
-        "otherwise choose another disk."
-    ]
+    text = f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use,"
+    return [_around_erase(text, "clears that; otherwise choose another disk.")]
 
 
 def _can_be_reserved(device: QuorumDevice, key: int) -> bool:
@@ -193,8 +198,10 @@ def _refuse_if_in_use(location: str, device: QuorumDevice, pause: Callable[[floa
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even --erase overwrites a disk "
-        "that is in use; stop that cluster or program, or choose another disk",
+        _around_erase(
+            f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even",
+            "overwrites a disk that is in use; stop that cluster or program, or choose another disk",
+        ),
     )
 
 

@@ -37,6 +37,11 @@ def key_of(parameter: Parameter) -> str:
     return parameter.flags[0].partition("/")[0].removeprefix("--") if parameter.flags else parameter.name
 
 
+def _label_of(parameter: Parameter) -> str:
+    """Return the name of a parameter as a form shows it."""
+    return key_of(parameter).replace("_", " ").replace("-", " ").capitalize()
+
+
 class Call:
     """A command with its values. The constructor raises CommandFailed."""
 
@@ -76,7 +81,7 @@ class Call:
             on, _, off = parameter.flags[0].partition("/")
             return on if item else off, item
         if parameter.kind is not None and type(item) in (str, int):
-            return str(item), common.converted(key_of(parameter), parameter.kind, str(item))
+            return str(item), common.converted(_label_of(parameter), parameter.kind, str(item))
         raise unknown_request()
 
     @property

@@ -15,7 +15,7 @@ from clussvc.admin.packages.hosts.host import Callbacks
 from clussvc.admin.packages.hosts.inside import Parent
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import Change
-from clussvc.model.messages import Message
+from clussvc.model.messages import Message, Syntax, render
 from clussvc.model.security.risks import Risk
 from clussvc.model.security.secrets import MASK
 from clussvc.plugin.commands import preview
@@ -93,7 +93,8 @@ def _run_here(session: PageSession, request: Mapping[str, Any], directory: str =
             return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING)), "operation": started.number}
         except FAILURES as error:
             report = report_of(error)
-            message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
+            message = transfers.with_names(render(report, Syntax.CONSOLE))
+            message = _ENCRYPTED if report.code == "passphrase-needed" else message
             raise CommandRefused(replace(report, message=Message.of_parts([message], report.fields))) from error
         answer = reply(session, screen, _lines(session, calls, screen), calls)
         answer["notes"] = [*map(transfers.with_names, answer["notes"])]

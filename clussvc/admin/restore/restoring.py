@@ -102,10 +102,7 @@ def kept_objects(config: Config, document: Plain) -> Iterator[str]:
     objects = zip(known, (present["Group"], present["Resource"], [*config.fence_devices.values()]), strict=True)
     kept = [f"{kind} {each.name}" for kind, some in objects for each in some if each.name.casefold() not in known[kind]]
     if kept:
-        yield (
-            f"The restore keeps what is not in the backup: {abbreviated(kept, KEPT_SHOWN_MAX)}. "
-            "With --prune it deletes that."
-        )
+        yield f"The restore keeps what is not in the backup: {abbreviated(kept, KEPT_SHOWN_MAX)}."
 
 
 def _drop(document: Plain, section: str, names: list[str]) -> None:

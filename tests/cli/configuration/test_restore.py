@@ -84,7 +84,7 @@ def test_a_restore_names_what_it_keeps(cluster):
     assert "keeps" not in cluster(f"/restore:{backup} /yes", status=3)
     cluster("group NEW /create", f"res EXTRA /create /group:WEB {APPLICATION}")
 
-    assert "not in the backup: group NEW, resource EXTRA. With --prune" in cluster(f"/restore:{backup} /yes", status=3)
+    assert "not in the backup: group NEW, resource EXTRA." in cluster(f"/restore:{backup} /yes", status=3)
     assert "keeps" not in cluster(f"/restore:{backup} /yes /prune")
 
 
