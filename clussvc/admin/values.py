@@ -137,7 +137,7 @@ def _whole_changes(
     of_cluster: bool,
 ) -> dict[str, PropertyValue | None] | Report:
     changes: dict[str, PropertyValue | None] = {_canonical_name(name, present, info): None for name in reset}
-    # Objects without a type may have any private property, so a missing one counts as already reset.
+    # Objects without a type may have any private property, so their handlers judge a missing one.
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
     for name in changes:
         if name not in there:

@@ -152,8 +152,10 @@ def force_quorum(node_name: str) -> str:
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
-def make_join_token(node_name: str, valid_s: int) -> str:
-    """Create a one-time join token for a new node. Only its hash is stored."""
+def make_join_token(node_name: str, valid_s: int, addresses: list[str] | None = None) -> str:
+    """Create a one-time join token for a new node. Only its hash is stored. If the node's ``addresses`` are given, it
+    is refused unless the node could join with them.
+    """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
-from clussvc.api.support.risks import HARMLESS, OUTAGE
+from clussvc.api.support.risks import HARMLESS, LESS_PROTECTION, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def certificates() -> list[CertificateRow]:
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
+@OBJECT.change(Role.ADMINISTRATOR, risks=LESS_PROTECTION)
 def revoke(name: str, key: str = "") -> None:
     """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
 

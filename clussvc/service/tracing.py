@@ -13,6 +13,7 @@ import structlog
 
 from clussvc.model.config import Config
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
+from clussvc.model.user_input.notification import event_patterns
 from clussvc.system.service_log.log import adjust
 
 WITHIN: Final = ("event", "command", "report", "proposal", "update")
@@ -32,7 +33,7 @@ class Tracing:
         """Apply changed settings and trace one turn of the core."""
         if config is not None and config.private is not self._private:
             self._private, size = config.private, config.setting("ClusterLogSize")
-            wanted = config.setting("ClusterLogTrace").split(",")
+            wanted = event_patterns(config.setting("ClusterLogTrace"))
             self._traced = {name: each for each in wanted for name in COMPONENTS.get(each, "").split()}
             level = "debug" if self._traced else LOG_LEVELS.get(config.setting("ClusterLogLevel"))
             adjust(level, int(size[:4]) << 20 if size.isdecimal() else 0)

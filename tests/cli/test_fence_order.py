@@ -61,7 +61,9 @@ def test_either_answer_ends_the_question(shared, together):
     else:
         shared("fence A /prop Order=50")
     exported = shared.file(shared("/export"))
-    shared("fence A /delete", "node NODE2 /priv FenceTogether /usedefault", f"/apply:{exported} /yes")
+    if together:
+        shared("node NODE2 /priv FenceTogether /usedefault")
+    shared("fence A /delete", f"/apply:{exported} /yes")
 
     for command in ("validate", "/update", "/upgrade", "validate"):
         assert QUESTION not in shared(command), command

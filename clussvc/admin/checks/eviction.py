@@ -16,7 +16,7 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.win32 import Win32
-from clussvc.state.updates import EvictNode, Update
+from clussvc.state.updates import EvictNode
 
 DOWN_WAIT_S: Final = 30.0
 """How long an eviction waits for a silent node to be declared down. Clients wait longer for their answer."""
@@ -38,12 +38,12 @@ def await_declared_down(access: ClusterAccess, node: Node) -> Report | None:
     return None
 
 
-def eviction_notes(config: Config, update: Update) -> Iterator[str]:
+def eviction_notes(config: Config, update: EvictNode) -> Iterator[str]:
     """Yield a note that names the owner lists and fence devices of a node that is about to be evicted."""
-    node = config.nodes.get(update.node) if isinstance(update, EvictNode) else None
+    node = config.nodes.get(update.node)
     if node is None or node.up:
         return
-    if isinstance(update, EvictNode) and update.replace:
+    if update.replace:
         devices = [device.name for device in config.fence_devices.values() if device.node == node.id]
         if devices:
             yield f"Before the new machine joins, make sure that these fence devices control it: {listed(devices)}."
@@ -60,11 +60,13 @@ def eviction_notes(config: Config, update: Update) -> Iterator[str]:
         yield f"The eviction deletes these settings of {node.name}: {lost}. If you add the node back, set them again."
 
 
-def down_node_refusal(config: Config, name: str) -> Report | None:
-    """Refuse to add a node under the name of one that is down, and name the command that frees it."""
+def taken_name_refusal(config: Config, name: str) -> Report | None:
+    """Refuse to add a node under the name of another. If that one is down, name the command that frees the name."""
     node = config.node_named(name)
-    if node is None or node.up or node.vacant:
+    if node is None or node.vacant:
         return None
+    if node.up:
+        return object_exists("node", name)
     message = Message(
         "Node {node} already exists, and is down. To give its name to a new machine, run: {command}",
         node=node.name,

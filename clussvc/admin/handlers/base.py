@@ -16,7 +16,6 @@ from clussvc.admin import guard
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
-from clussvc.admin.checks.eviction import eviction_notes
 from clussvc.admin.checks.locks import deployment_refusal, lock_notes, locked_name_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.paths.mount_notes import mount_notes
@@ -260,7 +259,6 @@ class Handler:
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
             self.notes += mount_notes(self.config, proposed, self.access.node_id())
             self.notes += lock_notes(self.config, proposed)
-            self.notes += eviction_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
             if self.accepted:  # Otherwise the guard refuses such a stop.
                 self.notes += indirect_stop_notes(self.config, proposed, wall_ms())

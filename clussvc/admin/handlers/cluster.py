@@ -7,10 +7,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from clussvc import __version__, api
-from clussvc.admin.checks.eviction import down_node_refusal
+from clussvc.admin.checks.eviction import taken_name_refusal
 from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.checks.network.addresses import new_address_refusal
 from clussvc.admin.checks.quorum import quorum_checks, witness_choice
 from clussvc.admin.checks.quorum.tie_fencing import power_refusal
+from clussvc.admin.checks.removals import not_found
 from clussvc.admin.checks.storage.disks import reserved_for_resources
 from clussvc.admin.checks.storage.unprotected_disks import stranded_notes
 from clussvc.admin.checks.targets import Checked, check_all
@@ -62,7 +64,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.changes.audit_entries import CertificateRenewed, JoinTokenIssued, UnrecordedCertificateIssued
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.messages import Flag, Listed
+from clussvc.model.messages import Flag, Listed, Message, parts_of
 from clussvc.model.properties.reading import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
@@ -247,7 +249,7 @@ class ClusterHandler(Handler):
                 place=where, max_log_kb=max_log_kb, hold_ms=hold_ms, erase=force, claimed=claimed
             )
         except ClusterError as error:
-            refusal = reports.quorum_cannot_become(present.kind.value, wanted.value, error.message.rstrip("."))
+            refusal = reports.quorum_cannot_become(present.kind.value, wanted.value, _as_clause(error.message))
             raise Refused(replace(refusal, message=error.message) if error.code == refusal.code else refusal) from error
         if quorum.disk == present.disk and quorum.on_disk:
             return updates.SetQuorum(max_log_kb=max_log_kb, hold_ms=hold_ms)
@@ -300,6 +302,8 @@ class ClusterHandler(Handler):
     def set_witness(self, path: str, force: bool = False) -> Update | DeferredUpdate:
         if path:
             return self._new_witness(path, "", force=force)
+        if not self.config.witness.path:
+            raise Refused(not_found("The cluster has no witness.{unchanged}", cluster=self.config.name))
         self.risks += witness_choice.removal_risks(self.config)
         return updates.SetWitness(path="", token="")
 
@@ -365,20 +369,24 @@ class ClusterHandler(Handler):
         return self.batch_of(list(cluster_address.setting(self.config, parsed, interface, name)), numbered=False)
 
     @makes(api.cluster.remove_address)
-    def remove_address(self) -> Update | DeferredUpdate:
+    def remove_address(self) -> DeferredUpdate:
         changes = list(cluster_address.removal(self.config))
-        return self.batch_of(changes, numbered=False) if changes else updates.Batch(updates=())
+        if not changes:
+            raise Refused(not_found("The cluster has no address of its own.{unchanged}", cluster=self.config.name))
+        return self.batch_of(changes, numbered=False)
 
     @makes(api.cluster.change_many)
     def change_many(self, changes: list[Change]) -> DeferredUpdate:
         return self.batch_of(changes)
 
     @answers(api.cluster.make_join_token)
-    def make_join_token(self, node_name: str, valid_s: int) -> str:
+    def make_join_token(self, node_name: str, valid_s: int, addresses: list[str] | None = None) -> str:
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise BadArgument("A token can be valid for 1 to {limit} seconds.", limit=TOKEN_VALID_S_MAX)
         self.require_quorum_if_remote("A join token")
-        raise_if_refused(down_node_refusal(self.config, node_name))
+        raise_if_refused(taken_name_refusal(self.config, node_name))
+        if addresses:
+            raise_if_refused(new_address_refusal(self.config, node_name, addresses, self.node(None).port))
         created = raise_if_refused(self.access.make_join_token(node_name=node_name, valid_s=valid_s))
         self.access.audit("join_token", JoinTokenIssued(node=node_name or ""), self.author)
         return created
@@ -554,6 +562,12 @@ class ClusterHandler(Handler):
     @answers(api.cluster.statistics)
     def statistics(self) -> dict[str, int | str]:
         return dict(self.access.statistics())
+
+
+def _as_clause(text: str) -> Message:
+    """Return a text without its full stop, and keep the options that it names."""
+    *parts, last = (part for part in parts_of(text) if part)
+    return Message.of_parts([*parts, last.rstrip(".") if isinstance(last, str) else last], {})
 
 
 def _may_differ_from_log(view: LiveView) -> bool:

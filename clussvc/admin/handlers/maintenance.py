@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
+from clussvc.admin.checks.removals import revocation_risks
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Refused, raise_if_refused
 from clussvc.admin.handlers.console_access import ConsoleAccess
 from clussvc.admin.handlers.dispatch import answers, makes
@@ -103,8 +104,8 @@ class UpkeepHandler(ConsoleAccess):
             raise BadArgument(
                 "Give the name in the certificate; '{command}' shows the names.", command=Suggestion("certificate list")
             )
-        if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
-            self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
+        if not key:
+            self.risks += raise_if_refused(revocation_risks(self.config, name))
         return RevokeCertificate(name=name, key=key.casefold())
 
     @answers(api.upkeep.outcome)

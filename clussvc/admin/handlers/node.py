@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin import fencing
-from clussvc.admin.checks.eviction import await_declared_down
+from clussvc.admin.checks.eviction import await_declared_down, eviction_notes
 from clussvc.admin.checks.quorum.tie_fencing import survivor_refusal
+from clussvc.admin.checks.removals import missing_attribute_refusal
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
@@ -22,7 +23,7 @@ from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.ids import RequestId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
@@ -117,7 +118,10 @@ class NodeHandler(Handler):
                 "Attribute names that start with {prefix} are reserved; choose another name.", prefix=INTERNAL_PREFIX
             )
             raise BadArgument(message)
-        return updates.SetNodeAttributes(node=self.node(name).id, values=values, transient=transient)
+        node = self.node(name)
+        deleted = [key for key, value in values.items() if value is None]
+        raise_if_refused(missing_attribute_refusal(node, deleted, transient=transient))
+        return updates.SetNodeAttributes(node=node.id, values=values, transient=transient)
 
     @makes(api.node.pause)
     def pause(self, name: str | None = None) -> Update:
@@ -231,13 +235,15 @@ class NodeHandler(Handler):
 
     @makes(api.node.evict)
     def evict(self, name: str) -> Update:
-        return updates.EvictNode(node=self._node_to_remove(name))
+        return self._eviction(name, is_replaced=False)
 
     @makes(api.node.replace)
     def replace(self, name: str) -> Update:
-        return updates.EvictNode(node=self._node_to_remove(name), replace=True)
+        return self._eviction(name, is_replaced=True)
 
-    def _node_to_remove(self, name: str) -> NodeId:
+    def _eviction(self, name: str, *, is_replaced: bool) -> Update:
         node = self.node(name)
         raise_if_refused(await_declared_down(self.access, node))
-        return node.id
+        update = updates.EvictNode(node=node.id, replace=is_replaced)
+        self.notes += eviction_notes(self.config, update)
+        return update

@@ -299,7 +299,7 @@ NODES: Final = {
     "node-unreachable": "The node did not answer. Repeat the command when it is up.",
     "node-up": "The request needs the node to be down. Stop it first.",
     "node-votes": "The node still has a vote, and can be evicted once that has been removed.",
-    "not-found": "The witness has no credential of that name.",
+    "not-found": "What the request would remove does not exist. Check its name.",
     "not-up": "The node did not come up in time. See its journal.",
     "not-valid": "The validation of the machines has failed, so nothing was done.",
     "quorum-behind quorum-stale": (

@@ -22,6 +22,7 @@ CAUSES: Final = {
     "cannot-move": "No other node can take a group, so it would stop or stay on the node.",
     "cannot-spare-node": "Quorum or a service would be lost while the node is patched.",
     "cannot-start": "A group would be set to online, but could not start yet.",
+    "certificate-not-listed": "No certificate with that name is listed, so the name may be mistyped.",
     "checkpoints-not-compared": "Some possible owners do not answer, so older files could replace newer ones.",
     "commits-blocked": "Strict mode would lack the replicas that it needs, and the database would accept no commits.",
     "constraints-unsatisfiable": "A group's constraints would let it start on no node.",

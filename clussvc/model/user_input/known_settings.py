@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
 from clussvc.model.config import Config
@@ -18,6 +19,8 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.patching import settings as patching
 from clussvc.model.properties.common import find_property
+from clussvc.model.properties.constants import PING_TARGETS
+from clussvc.model.properties.listeners import listeners_of
 from clussvc.model.properties.reading import kind_of
 from clussvc.model.properties.settings import SETTINGS, Setting, Syntax, find_setting
 from clussvc.model.service_log.tracing import COMPONENTS
@@ -72,7 +75,7 @@ def _system_logs(text: str) -> None:
 
 
 def _traces(text: str) -> None:
-    for token in text.split(","):
+    for token in notification.event_patterns(text):
         _one_of(*COMPONENTS, "off")(token)
 
 
@@ -85,7 +88,7 @@ _CHECKS: Final[Mapping[Syntax, Callable[[str], object]]] = {
     "traces": _traces,
     "system-logs": _system_logs,
     "events": notification.check_event_patterns,
-    "recipients": notification.mail_recipients,
+    "recipients": notification.check_mail_recipients,
     "sender": channel_settings.mail_sender,
     "relay": notification.mail_relay,
     "mail-security": channel_settings.check_mail_security,
@@ -95,7 +98,7 @@ _CHECKS: Final[Mapping[Syntax, Callable[[str], object]]] = {
     "headers": str,
     **patching.PARSERS,
 }
-"""The check of each syntax. Webhook headers are checked one by one, and ping targets by ``apply``."""
+"""The check of each syntax. Webhook headers are checked one by one, and the syntax of ping targets by ``apply``."""
 
 
 def check_value(setting: Setting, text: str) -> object:
@@ -177,8 +180,10 @@ def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str])
             yield SettingProblem(name=spelled, reason=reason)
         if spelled in _LOGIN:
             yield from _login_problems(config, spelled)
-        if spelled in _PORTS and text.strip("0") and (user := _user_of_port(config, spelled, int(text))):
-            yield SettingProblem(name=spelled, reason=f"port {text} is used by {user}; choose another one")
+        if spelled in _PORTS and text.strip("0"):
+            yield from _port_problems(config, spelled, int(text))
+        if isinstance(owner, Network) and spelled == PING_TARGETS:
+            yield from _ping_target_problems(config, text.split(","))
 
 
 def _login_problems(config: Config, name: str) -> Iterator[SettingProblem]:
@@ -196,10 +201,31 @@ def _login_problems(config: Config, name: str) -> Iterator[SettingProblem]:
         yield SettingProblem(name=name, reason="no mail is sent until NotifyMailUser is set too", certain=False)
 
 
-def _user_of_port(config: Config, name: str, port: int) -> str:
+def _port_problems(config: Config, name: str, port: int) -> Iterator[SettingProblem]:
+    users = [other.port_setting for other in listeners_of(config) if other.port_setting != name and other.port == port]
     if any(port in (node.port, node.admin_port) for node in config.nodes.values()):
-        return "the cluster service itself"
-    return next((other for other in _PORTS if other != name and config.setting(other) == str(port)), "")
+        users = ["the cluster service itself"]
+    if users:
+        yield SettingProblem(name=name, reason=f"port {port} is used by {users[0]}; choose another one")
+
+
+def _ping_target_problems(config: Config, targets: Iterable[str]) -> Iterator[SettingProblem]:
+    """Find targets that a node reaches without its network, so that it would never notice a failure."""
+    owners = {_address_or_none(address): node.name for node in config.nodes.values() for address in node.addresses}
+    remedy = "give an address outside the cluster, such as that of a router"
+    for address in filter(None, map(_address_or_none, targets)):
+        if address in owners:
+            reason = f"{address} is the address of {owners[address]}, which always reaches itself; {remedy}"
+            yield SettingProblem(name=PING_TARGETS, reason=reason)
+        elif address.is_loopback or address.is_unspecified:
+            yield SettingProblem(name=PING_TARGETS, reason=f"{address} stands for the node itself; {remedy}")
+
+
+def _address_or_none(text: str) -> IPv4Address | IPv6Address | None:
+    try:
+        return ip_address(text.strip())
+    except ValueError:
+        return None
 
 
 def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:

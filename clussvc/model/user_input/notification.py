@@ -33,7 +33,7 @@ def alert_mode(setting: Callable[[str], str]) -> str:
 
 
 def event_patterns(text: str) -> list[str]:
-    """Split NotifyEvents into its patterns."""
+    """Split NotifyEvents into its patterns, or another setting into its words."""
     return re.findall(r"[^\s,;]+", text.casefold())
 
 
@@ -73,6 +73,13 @@ def mail_recipients(text: str) -> list[str]:
         if not _ADDRESS.fullmatch(each):
             raise ValueError(f"{each[:80]!r} is not a mail address such as ops@example.com")
     return list(dict.fromkeys(found))
+
+
+def check_mail_recipients(text: str) -> None:
+    """Raise ValueError for a new NotifyMail. Without a domain, a mail would stay on whichever node has sent it."""
+    for address in mail_recipients(text):
+        if "@" not in address:
+            raise ValueError(f"{address[:80]!r} has no domain; write a whole address, such as ops@example.com")
 
 
 def mail_relay(text: str) -> tuple[str, int]:

@@ -102,15 +102,18 @@ def name_or_local(session: Session, name: str | None) -> str:
 @argument("name", TEXT, many=True)
 @flag("--ssh", "Validate these machines and make them nodes, as root over ssh.")
 @option("--valid-for", SECONDS, "How long the tokens are valid; 1h by default.")
-def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None) -> Screen:
+@option("--address", Word("ip"), "The new node's address on each network, to check it and to print it.", many=True)
+def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None, address: Sequence[str] = ()) -> Screen:
     """Print the command with which each new machine joins.
 
     On a terminal or with --wait, the command first waits until this node is a member.
     """
-    if ssh and valid_for:
-        raise UsageError("--valid-for cannot be combined with --ssh.")
+    if ssh and (valid_for or address):
+        raise UsageError(f"{'--valid-for' if valid_for else '--address'} cannot be combined with --ssh.")
     common.wait_for_membership(session)
-    return commands.setup.add_over_ssh(session, name) if ssh else commands.setup.join_tokens(session, name, valid_for)
+    if ssh:
+        return commands.setup.add_over_ssh(session, name)
+    return commands.setup.join_tokens(session, name, valid_for, address)
 
 
 @change("node evict")

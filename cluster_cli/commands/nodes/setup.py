@@ -122,21 +122,27 @@ def add_over_ssh(session: Session, hosts: Sequence[str], port: str | None = None
     return provisioning.add(session, hosts, port, profile)
 
 
-def join_tokens(session: Session, nodes: Sequence[str], valid_s: int | None) -> Screen:
+def join_tokens(session: Session, nodes: Sequence[str], valid_s: int | None, addresses: Sequence[str] = ()) -> Screen:
     """Issue a join token for each new node, or one for any node."""
     names = [name for name in dict.fromkeys(nodes) if name] or [""]
     if len(names) > TOKENS_MAX:
         raise UsageError(f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.")
+    if addresses and names[1:]:
+        raise UsageError("--address is for one node; add the nodes one by one, or omit it.")
+    own = [address.strip() for text in addresses for address in split_list(text)]
+    shown = ",".join(own) or "ITS-ADDRESS"
     valid_s = TOKEN_VALID_S if valid_s is None else valid_s
     within = f"{valid_s} seconds" if valid_s < 120 else f"{valid_s // 60} minutes"
     created, lines = [], []
     for name in names:
-        token = session.call(api.cluster.make_join_token(name, valid_s))
+        # A node of release 0.5.0 does not know the argument addresses.
+        request = api.cluster.make_join_token(name, valid_s, own) if own else api.cluster.make_join_token(name, valid_s)
+        token = session.call(request)
         created.append({"node": name or None, "token": token, "valid_s": valid_s})
         if session.linux:
-            command = f"cluster join {token}{name and f' --node {name}'} --address ITS-ADDRESS"
+            command = f"cluster join {token}{name and f' --node {name}'} --address {shown}"
         else:
-            command = f"cluster /join:{token}{name and f' /node:{name}'} /ipaddr:ITS-ADDRESS"
+            command = f"cluster /join:{token}{name and f' /node:{name}'} /ipaddr:{shown}"
         lines += [f"On {name or 'the new machine'}, within {within}:", f"  {command}"]
     if session.call(api.cluster.quorum())["type"] == "Local Quorum":
         template = "No node can join while the cluster has a local quorum. First run: {command}"

@@ -138,7 +138,9 @@ def test_adding_a_node_shows_a_command_that_can_be_pasted(console, page):
     assert not console.access.config().tokens
     press(page, "Issue token")
     expect_text(page, "Run this command there", "dialog")
-    values = program.parameters(shlex.split(page.locator("dialog .steps pre").first.inner_text())[1:])
+    values = program.parameters(
+        shlex.split(page.locator("dialog .steps pre", has_text="cluster join").inner_text())[1:]
+    )
     assert (values["token"], values["node"], values["address"]) == ("clj1-NODE4", "NODE4", ("10.0.0.4,fd00::4",))
     assert len(console.access.config().tokens) == 1
 

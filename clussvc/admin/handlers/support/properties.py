@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
+from clussvc.admin.checks.removals import unknown_property_refusal
 from clussvc.admin.handlers.base import raise_if_refused
 from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
@@ -54,6 +55,7 @@ def private_changes_of(
     """Convert assignments to private property changes. Raises Refused."""
     marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
     label = f"{kind_of(owner)} {owner.name!r}"
+    raise_if_refused(unknown_property_refusal(owner, reset))
     of_cluster = isinstance(owner, Config)
     return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked, of_cluster=of_cluster))
 

@@ -33,10 +33,11 @@ CERTIFICATES_MAX: Final = 2_000
 def is_revoked(config: Config, name: str, key: str) -> bool:
     """Return whether the certificate with that name and key is revoked."""
     own = {each.key: each.revoked for each in config.certificates if each.name.casefold() == name.casefold()}
-    return own.get(key, "" in own or _requires_record(config))
+    return own.get(key, "" in own or requires_record(config))
 
 
-def _requires_record(config: Config) -> bool:
+def requires_record(config: Config) -> bool:
+    """Return whether only recorded certificates are valid."""
     return config.key_exchanges > 0 or config.certificates_forgotten
 
 
@@ -117,7 +118,7 @@ def _accepted(config: Config, after: tuple[Certificate, ...], message: str) -> A
     events = event_records("cluster.certificate", message, kind="cluster", subject=config.name)
     remaining = {(known.name, known.key) for known in after}
     forgotten = {known.key for known in config.certificates if (known.name, known.key) not in remaining}
-    if forgotten and not _requires_record(config):
+    if forgotten and not requires_record(config):
         warning = CertificatesForgotten()
         events += event_records(
             "cluster.certificate", warning, kind="cluster", subject=config.name, severity=Severity.WARNING

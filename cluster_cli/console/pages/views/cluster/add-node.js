@@ -15,6 +15,11 @@ export function showJoinCommand({ node, token, valid_s: validS }, addresses) {
     h(
       "ol.steps",
       h("li", "Install the same release of clussvc on the new machine."),
+      h(
+        "li",
+        "Only if the machine was a node before, stop its service and remove its old cluster state:",
+        codeBlock("systemctl stop clussvc; clussvc forcecleanup"),
+      ),
       h("li", `Run this command there as root, within ${duration(validS * 1_000)}:`, line),
       h("li", "Start the service there:", codeBlock("systemctl enable --now clussvc")),
     ),
@@ -32,11 +37,10 @@ function addNode([{ name: peer, addresses: example }]) {
   const addresses = h("input.mono", {
     required: true,
     autocomplete: "off",
-    pattern: "[0-9a-fA-F.:, ]+",
-    title: "IP addresses, separated by commas",
   });
   const validity = choice(VALIDITY, "1h");
-  const call = () => command("node add", { name: name.value.trim(), "valid-for": validity.value });
+  const listed = () => addresses.value.split(/[, ]+/).filter(Boolean).join(",");
+  const call = () => command("node add", { name: name.value.trim(), "valid-for": validity.value, address: listed() });
   confirm("Add a node", call, {
     intro: "This issues a join token. The cluster changes only when the new machine uses it.",
     inputs: [
@@ -46,7 +50,7 @@ function addNode([{ name: peer, addresses: example }]) {
     ],
     label: "Issue token",
     done: "The join token was issued",
-    then: ({ data }) => showJoinCommand(data[0], addresses.value.split(/[, ]+/).filter(Boolean).join(",")),
+    then: ({ data }) => showJoinCommand(data[0], listed()),
   });
 }
 

@@ -90,7 +90,7 @@ function stop(name, isLocal) {
 
 function evict(name) {
   return entry("Evict", "trash", `Evict ${name}`, call(name, "evict"), {
-    intro: "The node is removed from the cluster. To return, it must be cleaned up and added as a new node.",
+    intro: "The node is removed from the cluster. To bring it back later, use Add node.",
     typed: name,
     danger: true,
     done: `${name} is being evicted`,
@@ -127,6 +127,6 @@ export function nodeActions(node, local, devices) {
     runs && name !== local && devices.some((each) => each.node === name && each.usable) && fenceNow(name),
     node.unreachable && confirmDown(name),
     ["Down", "Joining"].includes(state) && replace(node),
-    state === "Down" && evict(name),
+    ["Down", "Joining"].includes(state) && evict(name),
   ];
 }

@@ -4,7 +4,7 @@ import { commandOn, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { shown } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
-import { checkbox, field, h, table } from "../../widgets/index.js";
+import { action, checkbox, field, h, table } from "../../widgets/index.js";
 import { editableCard } from "../groups/details.js";
 
 function editAttribute(node) {
@@ -36,7 +36,11 @@ function editAttribute(node) {
 }
 
 export function attributesCard(node, attributes) {
-  const rows = attributes.map(({ name, value, lifetime }) => [name, h("span.lines", value), capitalized(lifetime)]);
-  const list = table(["Name", "Value", "Lifetime"], rows, { empty: "No attributes are set." });
+  const row = ({ name, value, lifetime }) => {
+    const call = commandOn("node", node, "delete-attribute", { name, transient: lifetime === "transient" });
+    const options = { subject: `${lifetime} attribute ${name}`, role: "administrator", done: "The attribute was deleted" };
+    return [name, h("span.lines", value), capitalized(lifetime), action("Delete", call, options)];
+  };
+  const list = table(["Name", "Value", "Lifetime", ""], attributes.map(row), { empty: "No attributes are set." });
   return editableCard("Attributes", () => editAttribute(node), list);
 }

@@ -117,7 +117,7 @@ function revokeByName() {
     preview: false,
     label: "Revoke",
     danger: true,
-    done: "The certificates were revoked",
+    done: "No certificate with exactly this name is valid any more",
   });
 }
 
