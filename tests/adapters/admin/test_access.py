@@ -155,7 +155,7 @@ def test_revocation_rotation_and_endsession_end_sessions_and_links(place, local,
         session, unused = sign_in(console, local), local.call("Insight", "console_link")["link"]
         assert works(console, session)
         if ending == "revoke":
-            local.change("Upkeep", "revoke", session["who"])
+            local.change("Upkeep", "revoke", session["who"], accept=["certificate-not-listed"])
         elif ending == "rotate":
             place.access.execute(RotateKeys(number=place.access.config().key_exchanges + 1))
         else:

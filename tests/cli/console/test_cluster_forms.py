@@ -107,9 +107,11 @@ def test_a_transient_attribute_is_deleted_only_as_such(console, page):
     page.get_by_label("Name", exact=True).fill("load")
     press(page, "Review")
     expect_text(page, "is transient", ALERT)
-    press(page, "Cancel")
-    press(page, "Cancel")
+    for left_open in (1, 0):
+        press(page, "Cancel")
+        expect(page.locator("dialog")).to_have_count(left_open)
     press(page, "Delete transient attribute load")
+    expect_text(page, "cluster node delete-attribute NODE1 load --transient", "dialog")
     confirm(page, "Delete")
     assert console.query("Node", "attributes", "NODE1") == []
 
@@ -122,7 +124,7 @@ def test_the_properties_of_a_node_are_edited_and_its_service_is_stopped(console,
     assert console.access.config().node_named("NODE2").description == "Rack 4"
     press(page, "Stop NODE2")
     confirm(page, "Stop")
-    assert states(console)["NODE2"] == "Down"
+    assert console.access.config().node_named("NODE2").stopping
 
 
 def test_the_policies_of_a_fence_device_are_edited(console, page):

@@ -11,6 +11,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts, host_name_of
+from clussvc.model.win32 import Win32
 from clussvc.setup.creation_addresses import CreationAddresses, completed, from_cluster_exe
 from cluster_cli.commands import common
 from cluster_cli.main import main
@@ -48,7 +49,7 @@ def test_the_address_is_added_changed_and_removed(access):
     run("address remove")
     run("address set 2001:db8::10/64")
     run("2001:db8::10 address /remove")
-    run("address /remove")
+    assert "has no address" in run("address /remove", Win32.NOT_FOUND % 256).output
     assert "cluster address set" in run("address show").output
     assert not access.config().resources
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
+from cluster_cli.lab.lab import OTHER_NETWORK_6, PREFIX_6, Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
 from tests.cluster.timing import LONG_LEASE
@@ -115,9 +115,10 @@ def test_loss_of_the_ipv6_network_is_detected(cluster: Cluster) -> None:
 
 
 def test_ping_targets(cluster: Cluster) -> None:
-    """The third node stands in for the router, and its kernel answers the pings."""
+    """A further address of the third node stands in for the router, and its kernel answers the pings."""
     first, second, third = cluster.lab.nodes
-    target = third.network_addresses[SIX]
+    target = f"{third.network_addresses[SIX].rpartition(':')[0]}:fe"
+    cluster.lab.node_ip(third, f"address add {target}/{PREFIX_6} dev eth{SIX} nodad preferred_lft 0")
     cluster.command("net", HEART, "/prop", "Role=2")
     cluster.command("net", HEART, "/priv", f"PingTargets={target}")
     first.mute(SIX)
@@ -129,6 +130,7 @@ def test_ping_targets(cluster: Cluster) -> None:
     refused = first.cluster("net", HEART, "/priv", "PingTargets=10.77.0.1")
     assert "no node has such an address on this network" in refused.stderr
     cluster.command("net", HEART, "/priv:PingTargets", "/usedefault")
+    cluster.lab.node_ip(third, f"address del {target}/{PREFIX_6} dev eth{SIX}")
 
 
 def test_remote_administration(cluster: Cluster) -> None:

@@ -38,7 +38,8 @@ function editAttribute(node) {
 export function attributesCard(node, attributes) {
   const row = ({ name, value, lifetime }) => {
     const call = commandOn("node", node, "delete-attribute", { name, transient: lifetime === "transient" });
-    const options = { subject: `${lifetime} attribute ${name}`, role: "administrator", done: "The attribute was deleted" };
+    const subject = `${lifetime} attribute ${name}`;
+    const options = { subject, role: "administrator", label: "Delete", done: "The attribute was deleted" };
     return [name, h("span.lines", value), capitalized(lifetime), action("Delete", call, options)];
   };
   const list = table(["Name", "Value", "Lifetime", ""], attributes.map(row), { empty: "No attributes are set." });
