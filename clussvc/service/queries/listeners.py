@@ -51,7 +51,7 @@ def certificate_obstacle(path: str) -> Obstacle | None:
     except ssl.SSLError as error:
         if error.reason == "KEY_VALUES_MISMATCH":
             return Obstacle(f"the key in {path} belongs to another certificate", remedy)
-        detail = f" ({error.reason.replace('_', ' ').lower()})" if error.reason else ""
+        detail = f" ({error.reason})" if error.reason else ""
         return Obstacle(f"{path} has no usable certificate or key{detail}", remedy)
     except OSError as error:
         return Obstacle(f"{path} cannot be read ({error_text(error)})", remedy)
