@@ -18,6 +18,7 @@ WITHOUT_COMMAND = {
     "duty-unmet",
     "host-warning",
     "link-failed",
+    "listener-failed",
     "maybe-active",
     "node-excluded",
     "pacemaker-running",
