@@ -89,12 +89,12 @@ def fake_console(directory: Path, access: FakeAccess, **properties: str) -> Iter
 
 
 @contextlib.contextmanager
-def local_browser() -> Iterator[Any]:
-    """Yield a context of the distribution's Chromium. It can resolve no name, so it reaches only loopback."""
+def local_browser(host: str = "127.0.0.1") -> Iterator[Any]:
+    """Yield a context of the distribution's Chromium. It can resolve no name, so it reaches only ``host``."""
     from playwright.sync_api import sync_playwright
 
     args = ["--no-proxy-server", "--disable-gpu", "--ignore-certificate-errors"]
-    args.append("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+    args.append(f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {host}")
     with (
         sync_playwright() as driver,
         contextlib.closing(driver.chromium.launch(executable_path=shutil.which(CHROMIUM), args=args)) as browser,

@@ -135,6 +135,13 @@ SUITES = (
         script=("script/test-machines",),
         script_defaults=("--exitfirst", "tests/machines/test_self_fencing.py"),  # The tests build on each other.
     ),
+    _scripted(
+        "nfs-witness",
+        "a witness on an NFS share, chosen in the console of two emulated machines",
+        5,
+        script=("script/test-machines",),
+        script_defaults=("tests/machines/test_nfs_witness.py",),
+    ),
     _scripted("hosts", "the .deb on two emulated Debian 13 machines with SELinux", 45),
     _on_debian_13("distribution", "default", 15),
     _on_debian_13("distribution-system", "system", 40),
