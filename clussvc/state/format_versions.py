@@ -111,6 +111,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         *("network_failovers", "tenure", "awaits_owner", "start_ms"),
         *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
         *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms", "autonomous"),
+        "untested_change",
     ),
     "Resource": (
         *later_fields("resource"),

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+import json
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from clussvc.model.config import Config
@@ -10,9 +11,10 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import Operation, Status
 from clussvc.model.reports import Report
-from clussvc.model.resources.deployments import RUNNING, Revision, in_effect, trimmed
+from clussvc.model.resources.deployments import RUNNING, SUCCEEDED, UNTESTED, UNTESTED_LEVEL, Revision, in_effect, trimmed
 from clussvc.model.user_input.file_digests import files_by_digest, with_files
 from clussvc.model.win32 import Win32
+from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.instances import resource_instances
 from clussvc.state.result import Accepted, Result, find_group, with_groups, with_resources
 from clussvc.state.updates import MarkRollout, PinValues, RecordRevision
@@ -91,14 +93,54 @@ def with_outcomes(config: Config, operation: Operation) -> Config:
             error = operation.progress.error
             text = f"{error.message if error else ''} {operation.progress.left_behind}".strip()
             had_no_way_back = operation.status is Status.ROLLED_BACK and in_effect(group.revisions) is None
-            outcome = Status.FAILED if had_no_way_back else operation.status
-            ended = replace(group.revisions[-1], outcome=outcome.value, error=text)
-            changed.append(_with_revisions(group, trimmed([*group.revisions[:-1], ended]), group.revision_files))
+            outcome = (Status.FAILED if had_no_way_back else operation.status).value
+            untested_change = 0
+            if _has_not_run(config, group, operation):
+                outcome, untested_change = UNTESTED, config.changes
+            elif operation.status is Status.ROLLED_BACK and not is_wanted(config, group) and group.untested_change:
+                untested_change = config.changes  # The revert has stored the untested values again.
+            ended = replace(group.revisions[-1], outcome=outcome, error=text)
+            recorded = _with_revisions(group, trimmed([*group.revisions[:-1], ended]), group.revision_files)
+            changed.append(replace(recorded, untested_change=untested_change))
     config = with_groups(config, changed)
     if operation.status is not Status.SUCCEEDED:
         return config
     earlier = {revision.operation for group in changed for revision in group.revisions}
     return replace(config, operations=tuple(_superseded(one, earlier, operation) for one in config.operations))
+
+
+def _has_not_run(config: Config, group: Group, operation: Operation) -> bool:
+    if config.level < UNTESTED_LEVEL or operation.status is not Status.SUCCEEDED:
+        return False
+    return group.name in json.loads(operation.progress.result).get("untested", ())
+
+
+def is_proven(config: Config, resource: Resource) -> bool:
+    """Return whether the resource, or one of its instances, has run with its present values."""
+    return any(not holder.unproven for holder in resource_instances(config, resource) or [resource])
+
+
+def runs_proven(config: Config, group: Group) -> bool:
+    """Return whether the group is set to online, and all that it starts has run with its present values."""
+    wanted = [resource for resource in config.resources_of(group.id) if resource.persistent_state]
+    return bool(wanted) and all(is_proven(config, resource) for resource in wanted)
+
+
+def with_tested_revisions(config: Config, proven: Sequence[Resource]) -> Config:
+    """Let untested revisions succeed that have now run. ``proven`` are the resources as they were before they had."""
+    for resource in proven:
+        instance = config.groups[resource.group]
+        group = config.groups[instance.instance_of or instance.id]
+        current = in_effect(group.revisions)
+        if not group.untested_change or current is None:
+            continue
+        if resource.unproven > group.untested_change:  # What runs has been changed since.
+            config = with_groups(config, [replace(group, untested_change=0)])
+        elif runs_proven(config, group):
+            tested = replace(current, outcome=SUCCEEDED)
+            revisions = tuple(tested if revision is current else revision for revision in group.revisions)
+            config = with_groups(config, [replace(group, revisions=revisions, untested_change=0)])
+    return config
 
 
 def _superseded(operation: Operation, earlier: Collection[int], success: Operation) -> Operation:

@@ -16,7 +16,7 @@ from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
 from clussvc.model.patching.runs import KINDS as PATCH_KINDS
-from clussvc.model.resources.deployments import in_effect
+from clussvc.model.resources.deployments import last_known_good
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
@@ -90,7 +90,7 @@ def _open_revisions(operation: Operation, groups: Sequence[Group]) -> Iterator[s
     for group in groups:
         if group.revisions and group.revisions[-1].operation == operation.number:
             remedy = "Deploy again"
-            previous = in_effect(group.revisions)
+            previous = last_known_good(group.revisions)
             if previous is not None:
                 rollback = command("deploy", "rollback", group.name, "--to", str(previous.number))
                 remedy += f", or return to the previous one with '{rollback}'"

@@ -10,7 +10,7 @@ from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.programs.hooks import Hook
 from clussvc.model.security.risks import Risk
 
-Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied"]
+Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied", "untested"]
 
 
 class RevisionInstance(TypedDict):
@@ -22,6 +22,7 @@ class RevisionInstance(TypedDict):
 
 class RevisionRow(TypedDict):
     """One revision of a group. The outcome ``applied`` stands for changes that were made without a deployment.
+    ``untested`` is that of a revision that is configured but has not run, for example because its group is stopped.
 
     ``restores`` is the revision to which a rollback returned, or 0. ``changes`` is the difference from the revision
     that was in effect before. ``instances`` are those that run with its values.
@@ -59,6 +60,8 @@ class Comparison(TypedDict):
     hooks: NotRequired[list[Encoded[Hook]]]
     backed_up: NotRequired[list[str]]
     """The groups whose programs stop for a backup before the release runs."""
+    untested: NotRequired[list[str]]
+    """The groups in which nothing would run the new values."""
     risks: NotRequired[list[str]]
     risk_details: NotRequired[list[Encoded[Risk]]]
     warnings: NotRequired[list[str]]

@@ -90,6 +90,8 @@ class Group:
     revisions: tuple[Revision, ...] = ()
     revision_files: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The configuration files of the revisions by digest, including the secret ones."""
+    untested_change: int = 0
+    """If the revision in effect is untested, the last change that belongs to it; see ``Resource.unproven``."""
     rollout: RolloutMark | None = None
     anti_affinity: tuple[str, ...] = ()
     strict_anti_affinity: tuple[str, ...] = ()

@@ -12,6 +12,9 @@ from clussvc.model.records import NOBODY, Author
 REVISIONS_KEPT: Final = 20
 RUNNING: Final = "running"
 SUCCEEDED: Final = "succeeded"
+UNTESTED: Final = "untested"
+"""The outcome of a revision that is configured, but has not run. It becomes SUCCEEDED once it has."""
+UNTESTED_LEVEL: Final = 5
 APPLIED: Final = "applied"
 """The outcome of a revision that was made by ordinary changes. The other outcomes are the statuses of operations."""
 
@@ -36,7 +39,12 @@ class Revision:
     @property
     def took_effect(self) -> bool:
         """Whether the group kept this revision until the next one."""
-        return self.outcome in (SUCCEEDED, APPLIED)
+        return self.outcome in (SUCCEEDED, APPLIED, UNTESTED)
+
+    @property
+    def is_known_good(self) -> bool:
+        """Whether a rollback may choose this revision by itself."""
+        return self.took_effect and self.outcome != UNTESTED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,9 +75,16 @@ def in_effect(revisions: Sequence[Revision]) -> Revision | None:
     return next((revision for revision in reversed(revisions) if revision.took_effect), None)
 
 
+def last_known_good(revisions: Sequence[Revision]) -> Revision | None:
+    """Return the latest revision that took effect, and is not untested."""
+    return next((revision for revision in reversed(revisions) if revision.is_known_good), None)
+
+
 def trimmed(revisions: Sequence[Revision]) -> tuple[Revision, ...]:
-    """Drop the oldest revisions. Failed deployments never displace the two that a rollback needs."""
-    needed = [revision.number for revision in revisions if revision.took_effect][-2:]
+    """Drop the oldest revisions. Failed and untested ones never displace the two that a rollback needs."""
+    good = [revision.number for revision in revisions if revision.is_known_good][-2:]
+    current = [revision.number for revision in revisions if revision.took_effect][-1:]
+    needed = {*good, *current}
     others = [revision.number for revision in revisions if revision.number not in needed]
     kept = {*needed, *others[len(needed) - REVISIONS_KEPT :]}
     return tuple(revision for revision in revisions if revision.number in kept)

@@ -34,6 +34,7 @@ from clussvc.state.instances import resource_instances
 from clussvc.state.resources.data_risks import is_move_risk
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.result import Accepted, Result, event_records, find_group, find_resource, parent_name, with_resources
+from clussvc.state.rollouts import with_tested_revisions
 from clussvc.state.updates import (
     ReportAutonomousRun,
     ReportReloadFailure,
@@ -156,8 +157,9 @@ def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]
 def resources_stable(config: Config, update: ResourcesStable) -> Result:
     """Clear ``unproven`` on the reported resources, except those that were changed again in the meantime."""
     known = (config.resources[each] for each in update.changes if each in config.resources)
-    stable = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
-    return Accepted(config=with_resources(config, stable))
+    stable = [resource for resource in known if 0 != resource.unproven == update.changes[resource.id]]
+    config = with_resources(config, [replace(resource, unproven=0) for resource in stable])
+    return Accepted(config=with_tested_revisions(config, stable))
 
 
 def _record(name: str, message: events.ResourceEvent, because: str, severity: Severity) -> tuple[Record, ...]:

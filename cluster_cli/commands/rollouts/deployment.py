@@ -234,6 +234,9 @@ def _print_warnings(session: Session, groups: Collection[str]) -> None:
 def _deployed(session: Session, row: OperationRow, details: Mapping[str, Any]) -> Screen:
     revisions = row["result"].get("revisions", {})
     _print_warnings(session, revisions)
-    lines = [f"Revision {number} of group '{group}' is deployed." for group, number in revisions.items()]
+    lines = []
+    for group, number in revisions.items():
+        outcome = "is stored, but has not run" if group in row["result"].get("untested", ()) else "is deployed"
+        lines.append(f"Revision {number} of group '{group}' {outcome}.")
     data = {**row, "changed": bool(revisions), "revisions": revisions, "values": details["values"]}
     return Screen(text="\n".join(lines) or "Nothing needs to be changed, so nothing was restarted.", data=data)

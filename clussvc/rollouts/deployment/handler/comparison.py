@@ -26,6 +26,7 @@ from clussvc.state.constraints.dependencies import all_firm_providers, instances
 from clussvc.state.instances import primary_resources_of, resource_instances
 from clussvc.state.paths.implied import members_with_implied
 from clussvc.state.resources.dependency import dependents_closure, graph_of, providers_closure
+from clussvc.state.rollouts import is_proven
 from clussvc.state.updates import PinValues
 from clussvc.system.codec import PROPOSAL_BYTES_MAX
 
@@ -128,6 +129,25 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
         stop=tuple(stop),
         restore_first=tuple(name for name in stop if name in was_needed),
     )
+
+
+def stays_untested(before: Config, after: Config, plan: GroupPlan) -> bool:
+    """Return whether the group gets values that have never run, and the deployment runs none of them."""
+    group = after.group_named(plan.name)
+    if group is None or plan.rolls or plan.start:
+        return False
+    unproven = [resource for resource in after.resources_of(group.id) if not is_proven(after, resource)]
+    wanted = _wanted(after, group)
+    if not wanted:
+        return bool(unproven)
+    changed = [resource for resource in unproven if _is_reconfigured(before, resource)]
+    if changed:
+        return not any(resource.id in wanted for resource in changed)
+    return revisions.is_untested(after, group)
+
+
+def _is_reconfigured(before: Config, resource: Resource) -> bool:
+    return resource.id not in before.resources or before.resources[resource.id].private != resource.private
 
 
 def _needed_first(members: list[Resource], users: list[ResourceId], changed: list[ResourceId]) -> set[ResourceId]:

@@ -9,7 +9,7 @@ from clussvc.admin.document.layout import PARAMETERS
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.deployments import APPLIED, RUNNING, SUCCEEDED, Revision
+from clussvc.model.resources.deployments import APPLIED, RUNNING, SUCCEEDED, UNTESTED, Revision
 from clussvc.model.user_input.file_digests import with_digests
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler import revisions
@@ -31,7 +31,8 @@ def history_of(config: Config, group: Group) -> list[RevisionRow]:
     rows = revisions.history_rows(config, revisions.with_present_files(running, group), known)
     contents = {revision.number: revisions.unpack(revision.content) for revision in known}
     # Several revisions may have the same values. The newest that has not failed is meant.
-    candidates = sorted(rows, key=lambda row: (row["outcome"] not in (RUNNING, SUCCEEDED, APPLIED), -row["revision"]))
+    not_failed = (RUNNING, SUCCEEDED, APPLIED, UNTESTED)
+    candidates = sorted(rows, key=lambda row: (row["outcome"] not in not_failed, -row["revision"]))
     for instance in instances_or_self(config, group):
         members = [member for member in config.resources_of(instance.id) if member.persistent_state]
         if instance.owned is None or not members:

@@ -90,7 +90,8 @@ class Phases:
                 *self._rollback_notes(after, target),
                 *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource),
             ]
-            notes[:0] = self._sharing_notes(after)
+            untested = [plan.name for plan in plans if comparison.stays_untested(self._before, after, plan)]
+            notes[:0] = [*self._sharing_notes(after), *self._untested_notes(plans, untested)]
             notes += comparison.catch_up_notes(self._before, running, target)
             notes += task_notes(self._before, after)
             notes += mistake_notes(self._before, after)
@@ -106,6 +107,8 @@ class Phases:
         risks = [*dict.fromkeys((*self._handler.risks, *found))]
         result["risks"] = [risk.text for risk in risks]
         result["risk_details"] = [*map(encoded, risks)]
+        if untested:
+            result["untested"] = untested
         hooks = hooks_of(running, after, plans)
         result["hooks"] = [*map(encoded, hooks)]
         if backed_up := groups_to_back_up(after, plans, hooks):
@@ -171,6 +174,13 @@ class Phases:
         restoring = self._source.revert or bool(self._source.group)
         raise_if_refused(sharing_refusal(self._before, after, notes, restoring=restoring))
         return notes
+
+    def _untested_notes(self, plans: Sequence[GroupPlan], untested: Sequence[str]) -> Iterator[str]:
+        for name in untested:
+            yield f"Nothing in group '{name}' runs the new values, so they stay untested until it does."
+        for plan, group in ((plan, self._before.group_named(plan.name)) for plan in plans if plan.rolls):
+            if group is not None and (good := revisions.instead_of_untested(group)):
+                yield f"The present revision of group '{plan.name}' is untested, so a failure returns to {good.number}."
 
     def _rollback_notes(self, after: Config, target: Target) -> Iterator[str]:
         group = self._before.group_named(self._source.group)

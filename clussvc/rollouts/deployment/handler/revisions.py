@@ -19,7 +19,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.records import ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression
-from clussvc.model.resources.deployments import APPLIED, RUNNING, Revision, in_effect
+from clussvc.model.resources.deployments import APPLIED, RUNNING, UNTESTED, Revision, in_effect, last_known_good
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
@@ -30,6 +30,7 @@ from clussvc.state.audit_trail import value_change
 from clussvc.state.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.state.instances import resource_instances
 from clussvc.state.object_values import ALTERNATIVES, DEPENDENCIES, FILES, KEYS, PRIVATE
+from clussvc.state.rollouts import runs_proven
 from clussvc.state.secret_values import wholly_secret
 
 if TYPE_CHECKING:
@@ -178,7 +179,25 @@ def unrecorded(config: Config, group: Group) -> Revision | None:
     if latest and abandoned and _is_between(content, unpack(latest.content), unpack(abandoned.content)):
         return None
     number = group.revisions[-1].number + 1 if group.revisions else 1
-    return with_content(Revision(number=number, outcome=APPLIED, content=b""), config, group)
+    outcome = UNTESTED if is_untested(config, group) else APPLIED
+    return with_content(Revision(number=number, outcome=outcome, content=b""), config, group)
+
+
+def is_untested(config: Config, group: Group) -> bool:
+    """Return whether the revision in effect is untested, and the group has not run with other values since."""
+    current = in_effect(group.revisions)
+    return current is not None and current.outcome == UNTESTED and not runs_proven(config, group)
+
+
+def instead_of_untested(group: Group) -> Revision | None:
+    """Return the revision to which a running group reverts if the one in effect is untested.
+
+    There is none if the two have different resources, which a revert would have to create or delete.
+    """
+    current, good = in_effect(group.revisions), last_known_good(group.revisions)
+    if current is None or good is None or good is current:
+        return None
+    return good if unpack(good.content).keys() == unpack(current.content).keys() else None
 
 
 def _is_between(content: Content, before: Content, after: Content) -> bool:
@@ -205,15 +224,19 @@ def is_same(first: Content, second: Content) -> bool:
     return first.keys() == second.keys() and all(first[key].entry == second[key].entry for key in first)
 
 
-def with_newest_secrets(config: Config, group: Group, revision: Revision) -> Content:
-    """Return the content of a revision with the last value of each secret, and without those removed since."""
+def with_newest_secrets(config: Config, group: Group, revision: Revision, *, present: bool = True) -> Content:
+    """Return the content of a revision with the last value of each secret, and without those removed since.
+
+    Unless ``present``, only the revisions that took effect count, and not the configuration of a running deployment.
+    """
     content = dict(_expanded(config, group, unpack(revision.content)))
     later = [one for one in group.revisions if one.took_effect and one.number > revision.number]
     contents = {one.number: one.content for one in group.revisions}
     steps = [
         (unpack(one.content), unpack(contents[one.restores]) if one.restores in contents else None) for one in later
     ]
-    steps.append((content_of(config, group), None))
+    if present:
+        steps.append((content_of(config, group), None))
     expanded = [(_expanded(config, group, new), target and _expanded(config, group, target)) for new, target in steps]
     for key, stored in content.items():
         versions = [(newer[key], target.get(key) if target else None) for newer, target in expanded if key in newer]
@@ -293,7 +316,7 @@ def deployed_since(config: Config, group: Group, target: Revision) -> list[str]:
         if revision.number > target.number and revision.took_effect:
             new = unpack(revision.content).keys() - seen
             seen |= new
-            added |= new if revision.outcome != APPLIED else set()
+            added |= new if revision.operation else set()
     resources = (resource for resource in config.resources_of(group.id) if resource.id in added)
     return [resource.name for resource in resources if resource.name.casefold() not in target_names]
 

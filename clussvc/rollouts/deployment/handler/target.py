@@ -22,7 +22,7 @@ from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.deployments import Revision, in_effect
+from clussvc.model.resources.deployments import Revision, in_effect, last_known_good
 from clussvc.model.suggestions import command
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler import omissions, pruning, revisions
@@ -158,13 +158,14 @@ def _revision(config: Config, group: Group, number: int | None, *, has_pending: 
             f"and deploy again. {see_history}"
         )
     if number is None and usable and (has_pending or abandoned_revision(config, group) == known[-1]):
-        return usable[-1]
+        return last_known_good(usable) or usable[-1]
     if number is None:
         contents = [revisions.unpack(revision.content) for revision in usable]
         for revision, content in reversed([*zip(usable, contents, strict=True)]):
-            if not revisions.is_same(content, contents[-1]):
+            if revision.is_known_good and not revisions.is_same(content, contents[-1]):
                 return revision
-        raise NoSuchRevision(f"Group '{group.name}' has no earlier revision to return to. {see_history}")
+        kind = "revision" if all(revision.is_known_good for revision in usable[:-1]) else "revision that has run"
+        raise NoSuchRevision(f"Group '{group.name}' has no earlier {kind} to return to. {see_history}")
     for revision in known:
         if revision.number == number and revision.took_effect:
             return revision
@@ -181,8 +182,12 @@ def _previous(config: Config, plans: Sequence[GroupPlan]) -> Target:
     for plan in plans:
         group = config.group_named(plan.name)
         revision = in_effect(group.revisions) if group is not None and not plan.first else None
-        if group is not None and revision is not None:
-            groups[group.name] = revisions.document_entry(config, group, revisions.unpack(revision.content))
+        if group is None or revision is None:
+            continue
+        content = revisions.unpack(revision.content)
+        if plan.rolls and (good := revisions.instead_of_untested(group)):
+            content = revisions.with_newest_secrets(config, group, good, present=False)
+        groups[group.name] = revisions.document_entry(config, group, content)
     return Target(groups=checked({"groups": groups})["groups"])
 
 

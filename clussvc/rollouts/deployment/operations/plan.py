@@ -96,7 +96,8 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
     details["awaits_preparation"] = checks["problems"]
     backed_up = comparison.get("backed_up", [])
     details["order"] = [*_hook_order(planned_hooks, backed_up), *_order(plans, by_group, min_healthy_s)]
-    state = DeploymentState(groups=tuple(plans), alone=_with_one_server(by_group))
+    untested = tuple(comparison.get("untested", ()))
+    state = DeploymentState(groups=tuple(plans), alone=_with_one_server(by_group), untested=untested)
     return Plan(
         description=_description(plans),
         steps=[*_steps(plans, planned_hooks, backed_up)],

@@ -57,7 +57,7 @@ class DeploymentState:
     done: tuple[str, ...] = ()
     """The instances that have been replaced, or in a revert those that have been reverted."""
     untested: tuple[str, ...] = ()
-    """The instances that did not run during the rollout."""
+    """The instances that did not run during the rollout, and the groups of which nothing did."""
     revert_error: str = ""
     """Why the revert has stopped. It is not tried again, since that would restart further instances."""
 

@@ -115,14 +115,19 @@ def _source(run: Run, state: DeploymentState) -> Source:
 def _record_untested(run: Run, group: str) -> None:
     state = DEPLOYMENT.load(run)
     rows = waits.rows_of(run, [group])[0]["instances"]
-    untested = [row["name"] for row in rows if row["name"] not in state.done]
+    names = [row["name"] for row in rows] or [group]
+    untested = [name for name in names if name not in state.done]
     if not untested:
         return
-    running = {instance.group for instance in instances_of(run, group)}
+    running = {instance.group for instance in instances_of(run, group, failover=True)}
+    if not rows and running:
+        return
     idle = [name for name in untested if name not in running]
     late = [name for name in untested if name in running]
     if idle:
         run.progress(f"Not running, and so not tested: {', '.join(idle)}. The next start uses the new revision.")
     if late:
         run.progress(f"Already running with these values, and so not tested: {', '.join(late)}.")
+    if idle == names:
+        untested.append(group)
     DEPLOYMENT.save(run, replace(state, untested=including(state.untested, *untested)))
