@@ -6,7 +6,7 @@ applied the change can therefore be queried, at any time and any number of times
 | operation | done when | failed when |
 |---|---|---|
 | group online, group move | all wanted resources are online on the intended node | it has failed or is blocked |
-| group settle | its new programs without checks have kept running | one is in a crash loop |
+| group settle | its programs without checks have kept running | one is in a crash loop |
 | group offline | all resources are offline | |
 | resource online, resource offline | the resource is in that state | it has failed |
 | resource reload | its instances have written their changed files | one could not |
@@ -70,6 +70,8 @@ from clussvc.state.resources.dependency import graph_of, providers_closure
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import MoveGroup
 
+FIRST_MOMENT_MS = 1_000
+"""How long a program without checks is watched after every start."""
 FAILURE_STANDS_MS = 1_500
 _QUICK_RESTARTS = sum(delay_ms < FAILURE_STANDS_MS for delay_ms in RESTART_BACKOFF_MS)
 """How many consecutive restarts follow too soon for the failure to count."""
@@ -122,10 +124,10 @@ class Progress:
     """The condition that a pending operation is waiting for."""
 
 
-def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:
-    """Return the progress of an operation on a group."""
+def of_group(config: Config, view: LiveView, group: Group, operation: Operation, now_ms: int = 0) -> Progress:
+    """Return the progress of an operation on a group. ``now_ms`` is the wall-clock time."""
     if operation is Operation.GROUP_SETTLE:
-        return _of_settling(config, group)
+        return _of_settling(config, group, now_ms)
     if (held := _held_by_constraint(config, group, starting=operation is not Operation.GROUP_OFFLINE)) is not None:
         return held
     status = group_summary(config, group)
@@ -150,7 +152,7 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
     return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 
-def _of_settling(config: Config, group: Group) -> Progress:
+def _of_settling(config: Config, group: Group, now_ms: int) -> Progress:
     """Return whether the group's programs work that are online merely because they were spawned."""
     members = (
         resource for instance in instances_or_self(config, group) for resource in config.resources_of(instance.id)
@@ -163,7 +165,17 @@ def _of_settling(config: Config, group: Group) -> Progress:
             return Progress(stage=Stage.FAILED, why=why)
     if new := [program.name for program in programs if program.unproven and not program.restart_pending]:
         return Progress(stage=Stage.PENDING, why=f"{new[0]} is new.", waits_for=f"{', '.join(new)} to keep running")
+    if started := [program.name for program in programs if _has_just_started(program, now_ms)]:
+        waits_for = f"{', '.join(started)} to keep running"
+        return Progress(stage=Stage.PENDING, why=f"{started[0]} has just started.", waits_for=waits_for)
     return Progress(stage=Stage.DONE, why=f"The programs of group '{group.name}' keep running.")
+
+
+def _has_just_started(program: Resource, now_ms: int) -> bool:
+    """Return whether a program may still exit at once, even one that has run before or on another node."""
+    if program.state is ResourceState.ONLINE:
+        return abs(now_ms - program.since_ms) < FIRST_MOMENT_MS  # The time may be that of another node's clock.
+    return program.state is ResourceState.ONLINE_PENDING
 
 
 def _is_unchecked(config: Config, resource: Resource) -> bool:

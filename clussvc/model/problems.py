@@ -77,6 +77,8 @@ class Problem:
     """
     next_action: Action | None = None
     """The command in which the next step ends, if it does. It is taken from a ``next_step`` that is an Advice."""
+    steps: tuple[Action, ...] = ()
+    """If the next step has several commands, each with the words before it."""
     level: Level = Level.WARNING
     """The severity. It is always FAIL if the health is FAILED."""
     area: str = "health"
@@ -94,6 +96,7 @@ class Problem:
             object.__setattr__(self, "level", Level.FAIL)
         if isinstance(self.next_step, Advice):
             object.__setattr__(self, "next_action", self.next_step.action)
+            object.__setattr__(self, "steps", self.next_step.steps)
             object.__setattr__(self, "next_step", str(self.next_step))
         if not self.summary:
             where = f" on {self.node}" if self.node not in ("", self.object) else ""

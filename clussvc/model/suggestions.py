@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import Final
 
@@ -98,8 +98,17 @@ class Action:
 class Advice(str):
     """A sentence that ends in a command, and knows that command."""
 
-    __slots__ = ("action",)
+    __slots__ = ("action", "steps")
     action: Action
+    steps: tuple[Action, ...]
+    """Of several such sentences (:func:`in_turn`), the command of each. Otherwise it is empty."""
+
+    @classmethod
+    def of(cls, action: Action, steps: tuple[Action, ...] = ()) -> Advice:
+        """Return the sentence that consists of an action's intro and its command."""
+        sentence = cls(f"{action.intro} {action.line}".lstrip())
+        sentence.action, sentence.steps = action, steps
+        return sentence
 
 
 def advice(intro: str, words: str, options: Mapping[str, str | bool] | None = None, /, **arguments: str) -> str:
@@ -111,10 +120,15 @@ def advice(intro: str, words: str, options: Mapping[str, str | bool] | None = No
     typed = [*words.split(), *arguments.values()]
     for name, value in (options or {}).items():
         typed += [f"--{name}", value] if isinstance(value, str) else [f"--{name}"]
-    line = command(*typed)
-    sentence = Advice(f"{intro} {line}".lstrip())
-    sentence.action = Action(intro=intro, line=line, command=words, values={**arguments, **(options or {})})
-    return sentence
+    return Advice.of(Action(intro=intro, line=command(*typed), command=words, values={**arguments, **(options or {})}))
+
+
+def in_turn(first: str, then: str) -> str:
+    """Join two results of :func:`advice` into one remedy, which keeps the commands of both."""
+    assert isinstance(first, Advice)
+    assert isinstance(then, Advice)
+    steps = (*(first.steps or (first.action,)), *(then.steps or (then.action,)))
+    return Advice.of(replace(then.action, intro=f"{first}. {then.action.intro}".rstrip()), steps)
 
 
 class Suggestion:

@@ -17,6 +17,7 @@ from clussvc.model.index import index_of
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import Action, Advice, advice, in_turn
 from clussvc.nlb import host_warnings
 from clussvc.nlb.balancers import master_problem, outdated_settings, team_members
 from clussvc.nlb.config.parameters import HostParameters
@@ -138,11 +139,11 @@ class Farm:
         if not self.wanted:
             return []
         of_hosts = [problem for each in self.hosts for problem in each.problems]
-        name = shlex.quote(self.resource.name)
+        name = self.resource.name
         if not self.serving():
             can_start = {host.node for host in self.hosts if host.condition is not HostCondition.SUSPENDED}
             stopped = all(each.code == "nlb-host-stopped" and each.node in can_start for each in of_hosts)
-            step = f"Start the hosts: cluster nlb start {name}" if of_hosts and stopped else _see_hosts(name)
+            step = advice("Start the hosts:", "nlb start", farm=name) if of_hosts and stopped else _see_hosts(name)
             return [_problem(self.resource, "nlb-serves-nobody", "", self.headline, step), *of_hosts]
         unserved = []
         for rule in self.rules:
@@ -153,7 +154,7 @@ class Farm:
 
 
 def _see_hosts(name: str) -> str:
-    return f"See the reason for each host: cluster nlb status {name}"
+    return advice("See the reason for each host:", "nlb status", farm=name)
 
 
 def farms(config: Config) -> list[Farm]:
@@ -216,7 +217,7 @@ def _among_others(farm: Farm, host: FarmHost, mates: list[Farm], masters: str) -
             host = replace(host, serves=serves, serving=bool(serves), problems=host.problems + problems)
     if host_warnings.TEAM in warnings:
         reason = ", because another member of its team does not answer there."
-        return excluded("nlb-team-incomplete", reason, "See which one: cluster nlb status")
+        return excluded("nlb-team-incomplete", reason, advice("See which one:", "nlb status"))
     return host
 
 
@@ -282,33 +283,36 @@ def _condition(here: Resource, desired: HostAdminState) -> HostCondition:
 def _host_problems(
     config: Config, base: Resource, node: str, condition: HostCondition, here: Resource | None
 ) -> Iterator[Problem]:
-    name, target = shlex.quote(base.name), shlex.quote(f"{base.name}:{node}")
-    group = shlex.quote(config.groups[base.group].name)
+    group = config.groups[base.group].name
     warnings = here.warnings if here is not None else {}
-    start = f"Start it: cluster nlb start {name} {shlex.quote(node)}"
+    start = advice("Start it:", "nlb start", farm=base.name, node=node)
+    line = shlex.join(("nlb", "resume", f"{base.name}:{node}"))  # Only the program nlb has this command.
+    resume = Advice.of(
+        Action(intro="Resume it:", line=line, command="nlb resume", values={"farm": base.name, "node": node})
+    )
     member = config.node_named(node)
-    online = f"Bring it online: cluster group start {group}"
+    online = advice("Bring it online:", "group start", group=group)
     if member is not None and member.paused:
-        online = f"Resume its node: cluster node resume {shlex.quote(node)}"
+        online = advice("Resume its node:", "node resume", node=node)
     known = {
         HostCondition.DRAINING: ("nlb-host-stopped", "accepts no new clients since a drainstop", start),
         HostCondition.STOPPED: ("nlb-host-stopped", "is stopped", start),
-        HostCondition.SUSPENDED: ("nlb-host-stopped", "is suspended", f"Resume it: nlb resume {target}. {start}"),
+        HostCondition.SUSPENDED: ("nlb-host-stopped", "is suspended", in_turn(resume, start)),
         HostCondition.OFFLINE: ("nlb-host-offline", "is offline", online),
         HostCondition.DOWN: (
             "nlb-host-down",
             "does not run, because its node is down",
-            f"Start the node {node}, or see why it is down: cluster status",
+            advice(f"Start the node {node}, or see why it is down:", "status"),
         ),
         HostCondition.PENDING: (
             "nlb-host-pending",
             "is not online yet",
-            f"If this lasts, run: cluster explain {group}",
+            advice("If this lasts, run:", "explain", name=group),
         ),
         HostCondition.FAILED: (
             "nlb-host-failed",
             f"has failed: {here.detail.rstrip('.') if here is not None else ''}",
-            f"Fix the cause, then retry: cluster group start {group}",
+            advice("Fix the cause, then retry:", "group start", group=group),
         ),
         HostCondition.DISCONNECTED: (
             "nlb-host-disconnected",
@@ -324,7 +328,7 @@ def _host_problems(
         cause = f"The host {node} of {base.name} {what}."
         yield _problem(base, code, node, cause, step)
     elif cause := warnings.get(host_warnings.CONVERGENCE, ""):
-        step = f"Compare the hosts: cluster nlb diagnose {name}"
+        step = advice("Compare the hosts:", "nlb diagnose", farm=base.name)
         yield _problem(base, "nlb-not-converged", node, cause, step)
     elif cause := warnings.get(host_warnings.RELAYED, ""):
         step = "Check the switches and filters between these nodes. They must pass EtherType 0x886F."

@@ -151,9 +151,11 @@ def wait_for_outcome(
     alone = isinstance(about, str)
     if isinstance(about, str):
         session.watch(operation, about)
+    if operation.partition(" ")[0] == "group":
+        session.awaited_groups += [about] if isinstance(about, str) else about
     answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
     session.stops = answer.get("stops", session.stops)
-    several = about and not alone
+    several = about and not alone and WaitState(answer["progress"]) is not WaitState.FAILED  # A failure has a cause.
     reason = describe_pending(operation.split()[1], answer["open"], answer["of"]) if several else _why(answer)
     return WaitState(answer["progress"]), reason
 
@@ -186,13 +188,16 @@ def _is_member(session: Session) -> WaitState:
 
 def after_start(session: Session, groups: Sequence[str], screen: Screen) -> Screen:
     """When waiting, fail a start whose program turns out to crash. One without checks is online once it is spawned."""
-    if screen.status or not session.watches_programs:
-        return screen
-    for group in groups:
-        progress, reason = wait_for_outcome(session, "group settle", group, SETTLE_S)
-        if progress is WaitState.FAILED:
-            return with_outcome(progress, reason, replace(screen, text=""))
-    return screen
+    crash = "" if screen.status else first_crash(session, groups)
+    return with_outcome(WaitState.FAILED, crash, replace(screen, text="")) if crash else screen
+
+
+def first_crash(session: Session, groups: Sequence[str]) -> str:
+    """Watch the programs that have just started in these groups. Return the failure of one that keeps exiting."""
+    if not groups or not session.watches_programs:
+        return ""
+    progress, reason = wait_for_outcome(session, "group settle", groups if groups[1:] else groups[0], SETTLE_S)
+    return reason if progress is WaitState.FAILED else ""
 
 
 def poll_for_outcome(

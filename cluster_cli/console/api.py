@@ -12,13 +12,16 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.plugin.commands.session import Session, UsageError
+from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.console import commands, details, fields, log_search, nlb_control
+from cluster_cli.console import commands, details, fields, log_search, next_steps, nlb_control, roles
+from cluster_cli.console.following import Following
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
 
 GROUPS_SHOWN: Final = 100
 """How many groups a page lists. The others are found by searching."""
+_following: Final = Following()
 
 
 def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> Any:
@@ -39,27 +42,33 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
     try:
         match request:
             case {"watch": [int(index), bool(holds_quorum), str(matching)]}:
-                return _watch(session, index, holds_quorum, matching)
+                return next_steps.with_offers(_watch(session, index, holds_quorum, matching))
             case {"ask": [str(object_), str(method), *arguments]}:
-                return session.ask(object_, method, *arguments)
+                return next_steps.with_offers(session.ask(object_, method, *arguments))
             case {"logs": dict(wanted)}:
                 return log_search.search(session, wanted)
             case {"output": dict(wanted)}:
                 return log_search.search_output(session, wanted)
             case {"commands": [{"nlb": str(command), "values": {"farm": str(farm), "host": str(host)}}]}:
                 return nlb_control.run(session, command, farm, host, request)
-            case {"commands": list()}:
+            case {"commands": list()} if request.get("whatif") or request.get("echo"):
                 return commands.run(session, request)
+            case {"commands": list()}:
+                return _following.run(session.identity, lambda own: commands.run(own, request))
+            case {"result": str(key)}:
+                return _following.result(session_id, key)
             case {"run": [str(resource), str(line), str(command_id), str(node)]}:
                 return session.call(api.deployment.start_command(resource, _words(line), command_id, node or None))
             case {"yaml": {"name": str(name), "content": str(content)}}:
                 return _yaml_text(name, content)
+            case {"yaml": {"group": str(name)}}:
+                return configuration.group_as_yaml(session, name)
             case {"fields": [str(kind), *name]}:
                 return fields.describe(session, kind, *name)
             case {"details": [str(kind), str(name), list(types)]}:
                 return details.describe(session, kind, name, [*map(str, types)])
             case {"group": str(name)}:
-                return _group(session, name)
+                return next_steps.with_offers(_group(session, name))
             case {"drawing": "disks"}:
                 return drawings.disks(session.call(api.insight.dependencies()))
             case {"file": "report"}:
@@ -92,7 +101,8 @@ def _watch(session: Session, index: int, holds_quorum: bool, matching: str) -> d
     """Wait for a change, or for a few seconds, and return the cluster's status and health."""
     cluster, start_s = session.call(api.cluster.next_status(index, holds_quorum)), time.monotonic()
     health = session.call(api.insight.health(GROUPS_SHOWN, matching))
-    return {"cluster": cluster, "health": health, "cost_ms": round(1000 * (time.monotonic() - start_s))}
+    cost_ms = round(1000 * (time.monotonic() - start_s))
+    return {"cluster": cluster, "health": health, "cost_ms": cost_ms, "roles": roles.declared_roles()}
 
 
 def _group(session: Session, name: str) -> dict[str, Any]:

@@ -8,8 +8,9 @@ a text or a list of texts. It is not parsed, so it needs no quoting.
 
 from __future__ import annotations
 
+import re
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
@@ -30,11 +31,40 @@ from cluster_cli.console.transfers import Transfers
 from cluster_cli.inputs.local_files import for_remote_user
 
 _NO_EQUIVALENT: Final = "# A command line cannot express the list {name}. Use a YAML file with 'cluster config apply'."
+_OPTION: Final = re.compile(r"(?<![\w=-])(--[a-z][a-z-]*)(?: (?:([\w.-]+)=)?FILE\b)?")
+_COMMAND_LINE: Final = re.compile(r"(?<=: |.')cluster [a-z]")
 
 
 def key_of(parameter: Parameter) -> str:
     """Return the name under which a page gives a parameter."""
     return parameter.flags[0].partition("/")[0].removeprefix("--") if parameter.flags else parameter.name
+
+
+def with_labels(text: str, calls: Sequence[Call]) -> str:
+    """Return a message with the labels of the form's fields in place of the options of its commands.
+
+    A command line at the end of the message stays as it can be typed.
+    """
+    declared = {
+        flag: parameter
+        for call in calls
+        for parameter in call.command.parameters
+        for spellings in parameter.flags
+        for flag in spellings.split("/")
+    }
+
+    def label(option: re.Match[str]) -> str:
+        parameter = declared.get(option[1])
+        if parameter is None:
+            return option[0]
+        if parameter is secret_values.SECRET_FILE:
+            return f'the entry {option[2]} of "Secrets"' if option[2] else '"Secrets"'
+        name = f'"{key_of(parameter).replace("-", " ").capitalize()}"'
+        return name if option[1] == f"--{key_of(parameter)}" else f"{name}: no"
+
+    line = _COMMAND_LINE.search(text)
+    end = line.start() if line else len(text)
+    return _OPTION.sub(label, text[:end]) + text[end:]
 
 
 class Call:
@@ -67,7 +97,10 @@ class Call:
         if isinstance(parameter.kind, LocalFile):
             if not isinstance(item, dict):
                 raise only_in_a_terminal()
-            return str(item["name"]), self._transfers.add(item)
+            path = self._transfers.add(item)
+            if parameter is secret_values.SECRET_FILE:
+                return f"{item['name']}=FILE", f"{item['name']}={path}"
+            return str(item["name"]), path
         if isinstance(item, dict) and parameter.kind is not None and parameter.kind.name == SETTING.name:
             setting = _setting(item)
             text = f"{setting.name}={setting.text}"

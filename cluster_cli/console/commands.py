@@ -25,8 +25,8 @@ from clussvc.resources.manifests import PACKAGES
 from cluster_cli.commands import SUBJECTS, find_subject
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.services import running
-from cluster_cli.console import previews
-from cluster_cli.console.calls import Call
+from cluster_cli.console import next_steps, previews
+from cluster_cli.console.calls import Call, with_labels
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import OperationRuns, PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
@@ -49,11 +49,14 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
     manifest = _installed_package(request["commands"])
     if manifest is None:
         return _run_here(session, request)
+    # A wait in the service is silent, and must end before the host counts as hanging.
+    follow_s = min(session.follow_s, HOSTED_SILENCE_S * 0.75)
     # A host that is killed cannot delete the files of its request.
     with tempfile.TemporaryDirectory(prefix="transfer-", dir=Path(str(session.socket_path)).parent) as directory:
         answer = pool.call(
-            manifest, f"{manifest.package}.commands", _run_in_host, session.identity, request, directory,
-            callbacks=Callbacks(requests={"progress": lambda: None}), limit_s=HOSTED_SILENCE_S,
+            manifest, f"{manifest.package}.commands", _run_in_host, session.identity, request, directory, follow_s,
+            callbacks=Callbacks(requests={"progress": lambda: None, "changed": session.on_change}),
+            limit_s=HOSTED_SILENCE_S,
         )  # fmt: skip
     return cast("dict[str, Any]", answer)
 
@@ -68,11 +71,13 @@ def _installed_package(commands: Sequence[Mapping[str, Any]]) -> Manifest | None
 
 
 def _run_in_host(
-    parent: Parent, identity: tuple[str, str, str], request: Mapping[str, Any], directory: str
+    parent: Parent, identity: tuple[str, str, str], request: Mapping[str, Any], directory: str, follow_s: float
 ) -> dict[str, Any]:
     PACKAGES.installed(fresh=True)
     with contextlib.closing(PageSession(*identity)) as session:
         session.on_request = lambda: parent.ask("progress")
+        session.on_change = lambda: parent.ask("changed")
+        session.follow_s = follow_s
         try:
             return _run_here(session, request, directory)
         except ValueError, TypeError, KeyError:  # Those of the command itself have become plugin-broken.
@@ -83,6 +88,7 @@ def _run_here(session: PageSession, request: Mapping[str, Any], directory: str =
     session.reason = str(request.get("reason", ""))
     session.whatif = bool(request.get("whatif") or request.get("echo"))
     session.accepted = set(map(str, request.get("accept", ())))
+    calls: list[Call] = []
     with contextlib.closing(Transfers(session, directory)) as transfers:
         try:
             calls = [Call(command, transfers) for command in request["commands"]]
@@ -94,9 +100,10 @@ def _run_here(session: PageSession, request: Mapping[str, Any], directory: str =
         except FAILURES as error:
             report = report_of(error)
             message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
+            message = with_labels(message, calls)
             raise CommandRefused(replace(report, message=Message.of_parts([message], report.fields))) from error
         answer = reply(session, screen, _lines(session, calls, screen), calls)
-        answer["notes"] = [*map(transfers.with_names, answer["notes"])]
+        answer["notes"] = [with_labels(transfers.with_names(note), calls) for note in answer["notes"]]
         return {**answer, "content": transfers.downloaded()}
 
 
@@ -114,6 +121,9 @@ def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Ca
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
         "risks": [risk.to_plain() for risk in _risks(session, screen)],
         "status": screen.status,
+        "role": session.needed_role.word,
+        "next": next_steps.advised(session),
+        "causes": next_steps.causes(session) if failed and not session.whatif else [],
         "problem": printable("\n".join(labelled_lines(screen.failure)) or screen.failure) or text if failed else "",
     }
 
@@ -123,6 +133,8 @@ def _run(session: PageSession, calls: Sequence[Call], *, echo: bool) -> Screen:
     if calls[1:]:
         return _run_together(session, calls)
     if not session.whatif:
+        if first.command.effect != "query":
+            session.follow_results()
         return running.run(session, lambda: first.run(session))
     if first.command.effect != "change":  # It has no dry run.
         return _NOTHING

@@ -23,6 +23,7 @@ from clussvc.plugin.replica_admin import requests as replica_requests
 from clussvc.resources.manifests import PACKAGES
 from cluster_cli.console.action_forms import forms_of
 from cluster_cli.console.confinement import confined
+from cluster_cli.console.next_steps import suggested_in
 from cluster_cli.console.session import PageSession
 
 log = logging.getLogger(__name__)
@@ -113,7 +114,7 @@ def _plain(card: Card) -> dict[str, Any]:
         "facts": [[str(label), _cell(value)] for label, value in card.facts],
         "headings": [*map(str, card.headings)],
         "rows": [[*map(_cell, row)] for row in card.rows],
-        "hints": [[str(sentence), str(line)] for sentence, line in card.hints],
+        "hints": [[str(sentence), str(line), suggested_in(line)] for sentence, line in card.hints],
     }
 
 

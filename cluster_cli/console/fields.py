@@ -132,7 +132,7 @@ def private_field(declared: Mapping[str, Any]) -> Field:
     if declared["secret"] and declared["kind"] == "M" and split_entry(f"{name}.NAME")[1]:
         return Field(name=name, control="entries", help=doc, label=label, multiline=name.casefold() in FILE_LISTS)
     if name.casefold() in FILE_LISTS:
-        doc += " To change them, apply a YAML file, or use 'cluster resource add-file'."
+        return Field(name=name, control="list", help=doc, label=label, multiline=True)
     if declared["secret"] and declared["kind"] != "M":
         return Field(name=name, control="secret", help=doc, required=required, label=label)
     made = _field(name, declared["kind"], doc, declared["default"], declared["maximum"], required=required)

@@ -14,6 +14,7 @@ from clussvc.model.security.risks import Risk, risks_report, unaccepted
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.session import CommandFailed, WhatIfStop
 from cluster_cli.console.confinement import only_in_a_terminal
+from cluster_cli.console.roles import role_for
 from cluster_cli.session import ProgramSession
 
 _NOT_IN_BATCHES: Final = (api.cluster.set_quorum, api.cluster.set_witness, api.cluster.set_witness_store)
@@ -47,6 +48,14 @@ class PageSession(ProgramSession):
         """The arguments for the same session in another process."""
         self._behalf = [session_id, address]
         self.on_request: Callable[[], None] = lambda: None
+        self.on_change: Callable[[], None] = lambda: None
+        """Called after each change that the service has made."""
+        self.follow_s = 0.0
+        """How long a change may wait for its result."""
+        self.advised: list[str] = []
+        """The sentences that name a command to run next."""
+        self.needed_role = Role.READ_ONLY
+        """The lowest role that may make the previewed changes."""
         self.only_collects = False
         """A dry run ends once its changes are collected."""
         self.risks: list[Risk] = []
@@ -58,6 +67,11 @@ class PageSession(ProgramSession):
         client = super().client  # A command may have closed the previous connection.
         client.always = {"behalf": self._behalf}
         return client
+
+    def follow_results(self) -> None:
+        """Wait for the results of changes as a command at a terminal does, but at most for ``follow_s``."""
+        self.waits = self.waits_by_default = self.watches_programs = True
+        self.timeout_s = self.follow_s
 
     def ask(self, object_: str, method: str, *arguments: Any) -> Any:
         """Run a query that a page has named. Those that give out credentials, or belong to the console, are refused."""
@@ -88,6 +102,11 @@ class PageSession(ProgramSession):
     def change_many(self, changes: Sequence[Change]) -> None:
         super().change_many(self._with_comparison(changes) if self.based_on and not self.whatif else changes)
 
+    def _send(self, change: Change) -> Sequence[str]:
+        notes = super()._send(change)
+        self.on_change()
+        return notes
+
     def _with_comparison(self, changes: Sequence[Change]) -> list[Change]:
         """Put the comparison of the values that the form showed into the same log entry as the changes."""
         comparison = api.configuration.expect([*self.based_on])
@@ -97,11 +116,12 @@ class PageSession(ProgramSession):
     def preview(self) -> Any:
         if self.only_collects:
             raise WhatIfStop
+        self.needed_role = max(self.needed_role, role_for(self.collected))
         return super().preview()
 
     def limit_s(self, default_s: float | None = None) -> float:
         """Do not wait where a terminal would wait without limit."""
-        return self._with_tolerated_pause_s(default_s) or 0.0
+        return super().limit_s(default_s) or 0.0
 
     def operation_runs(self, number: int) -> None:
         raise OperationRuns(number)
@@ -118,4 +138,4 @@ class PageSession(ProgramSession):
         self._notes.append(sentence)
 
     def advise(self, sentence: str) -> None:
-        del sentence
+        self.advised.append(sentence)

@@ -171,7 +171,7 @@ class ClusterHandler(Handler):
         match operation.kind:
             case "group":
                 groups = [self.group(names[0])] if len(names) == 1 else filter(None, map(config.group_named, names))
-                return {each.name: of_group(config, view, each, operation) for each in groups}
+                return {each.name: of_group(config, view, each, operation, wall_ms()) for each in groups}
             case "resource":
                 found = (
                     [self.resource(names[0])] if len(names) == 1 else filter(None, map(config.resource_named, names))

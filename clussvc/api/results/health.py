@@ -114,6 +114,8 @@ class InstanceHealth(_Observed):
     in_sync: bool | None
     lag_bytes: int | None
     lag_ms: int | None
+    down_node: NotRequired[str]
+    """If it has no node: the node that it ran on, which is down."""
     candidate: NotRequired[bool]
     exclusion: NotRequired[str]
     exclusion_label: NotRequired[str]

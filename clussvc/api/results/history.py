@@ -18,7 +18,14 @@ ChangedValue = Encoded[ValueChange]
 Outages = Encoded[TimelineRow]
 
 
-class FindingRow(TypedDict):
+class DeclaredSteps(TypedDict, total=False):
+    """The commands of a problem's next step, if it has any. They are as in a Problem."""
+
+    next_action: Encoded[Action]
+    steps: list[Encoded[Action]]
+
+
+class FindingRow(DeclaredSteps):
     """A problem, or a check that has passed."""
 
     level: str

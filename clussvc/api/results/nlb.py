@@ -3,6 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Plain
+from clussvc.api.results.history import DeclaredSteps
 from clussvc.api.results.objects import FromNode, ProblemRow
 
 
@@ -175,7 +176,7 @@ class FarmRule(TypedDict):
     serving: list[str]
 
 
-class FarmProblemRow(TypedDict):
+class FarmProblemRow(DeclaredSteps):
     code: str
     health: str
     node: str

@@ -41,7 +41,7 @@ from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice, in_turn
 from clussvc.model.user_input.phrases import as_sentence
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
@@ -175,11 +175,11 @@ def _step_while_failing(config: Config, group: Group, resource: Resource, failed
     is_restarting = resource.state is ResourceState.ONLINE_PENDING or isinstance(resource.detail, CrashLoop)
     if is_restarting and not group.halted:
         return advice("To find the cause:", "resource logs", {"node": node}, resource=name)
-    intro = f"Fix the cause on {node}, then run:"
+    start = start_advice(f"Fix the cause on {node}, then run:", config, group, failed_on)
     info = find_type(config, resource.type)
     if info is not None and info.property_named(LIVENESS_CHECK):
-        intro = f"See its output with: {command('logs', name)}. {intro}"
-    return start_advice(intro, config, group, failed_on)
+        return in_turn(advice("See its output with:", "logs", resource=name), start)
+    return start
 
 
 def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
@@ -292,7 +292,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     if stuck := next((each for each in ordered if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
         summary = f"{stuck.name} cannot start"
-        step = advice(after_resume("To start both:", config, group.owned), "resource start", resource=stuck.name)
+        step = after_resume(config, group.owned, "To start both:", "resource start", resource=stuck.name)
         cause = f"it depends on {needed}, which is set to offline"
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down
@@ -562,9 +562,10 @@ def _is_standby(snapshot: Snapshot, node: Node, resource: Resource) -> bool:
 def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequence[str]) -> Problem:
     config = snapshot.config
     name = config.resources[resource.instance_of or resource.id].name
-    removal = command("resource", "remove-owner", name, node.name)
-    intro = f"Fix that on {node.name}, or remove it from the possible owners: {removal}. Then check with:"
-    step = advice(intro, "validate", group=listed_name(config, config.groups[resource.group]))
+    intro = f"Fix that on {node.name}, or remove it from the possible owners:"
+    removal = advice(intro, "resource remove-owner", resource=name, node=node.name)
+    check = advice("Then check with:", "validate", group=listed_name(config, config.groups[resource.group]))
+    step = in_turn(removal, check)
     if any(map(SubnetMissing.occurs_in, reasons)):
         step = snapshot.probes.subnet_remedies.get(name, step)
     return of_resource(config, resource)(

@@ -15,7 +15,7 @@ from clussvc.model.levels import VICTIMS_LEVEL
 from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Problem
 from clussvc.model.resources.failures import NodeFailure
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice, in_turn
 from clussvc.state.resources.victims import is_victim
 
 
@@ -43,9 +43,9 @@ def _problem(config: Config, node: str, failures: Sequence[NodeFailure]) -> Prob
     crashes = max(failure.count for failure in failures)
     often = f" {crashes} times" if crashes > 1 else ""
     victims = "1 resource" if len(failures) == 1 else f"{len(failures)} resources"
-    step = f"The event monitor.exited has the details: {command('log', 'show', '--node', node)}"
+    step = advice("The event monitor.exited has the details:", "log show", {"node": node})
     if config.level >= VICTIMS_LEVEL:
-        step = advice(f"{step}. To dismiss this problem:", "node clear-failures", node=node)
+        step = in_turn(step, advice("To dismiss this problem:", "node clear-failures", node=node))
     return of_node(node)(
         code="monitor-died",
         summary=f"a resource monitor died{often} on {node}",

@@ -25,7 +25,7 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import is_store_url
 from clussvc.quorum.membership.links.working_set import PROBATION_MS_MAX
@@ -272,7 +272,7 @@ def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
         )
         step = advice(f"{repair}, or choose another with '{choice}'. Then run:", "validate")
         if CredentialRejected.occurs_in(trouble) or CredentialRejected.occurs_in(node.quorum_trouble):
-            step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
+            step = advice("Give the cluster a valid credential:", "quorum set-witness-credential", file="FILE")
         yield of_node(node.name)(
             code="quorum-device-unusable",
             level=Level.FAIL,
@@ -310,8 +310,8 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
         cause, step = "it failed too often", advice("Fix the cause, then run:", "node clear-quarantine", node=name)
     elif lacks_monitor(node):
         code, summary, cause = "node-down", "is down", node.down_because
-        details = command("log", "show", "--node", name)
-        step = f"It rejoins when a monitor starts. The event monitor.exited has the details: {details}"
+        intro = "It rejoins when a monitor starts. The event monitor.exited has the details:"
+        step = advice(intro, "log show", {"node": name})
     elif is_excluded(node, snapshot.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because

@@ -17,7 +17,7 @@ from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import READINESS_CHECK
 from clussvc.quorum.recovery.fencing import failover_awaits_fence, fencing_delay_ms
 from clussvc.quorum.recovery.outage import ExpectedOutage
@@ -62,7 +62,7 @@ def _remedy(group: Group, outage: ExpectedOutage) -> str:
     if outage.backlog_ms:
         return f"{_REMEDIES['backlog']}. A shorter wait would not help, because the replay continues during it."
     if outage.wait_reason is WaitReason.SET and outage.total_ms - outage.wait_ms <= outage.recovery_time_ms:
-        return f"Let the cluster fit the wait: {command('group', 'set', group.name, 'FailoverDelay=measured')}"
+        return advice("Let the cluster fit the wait:", "group set", group=group.name, settings="FailoverDelay=measured")
     parts = parts_of(outage)
     return f"{_REMEDIES[max(parts, key=parts.__getitem__)]}, or raise the RecoveryTime."
 

@@ -6,7 +6,7 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice, in_turn
 
 
 def start_advice(intro: str, config: Config, group: Group, node: NodeId | None = None) -> str:
@@ -15,17 +15,20 @@ def start_advice(intro: str, config: Config, group: Group, node: NodeId | None =
     A plain start retries only on the owner once the FailoverThreshold is reached, so any other node is named.
     """
     if node is None or node == group.owned or group.instance_of is not None:
-        return advice(after_resume(intro, config, group.owned), "group start", group=group.name)
+        return after_resume(config, group.owned, intro, "group start", group=group.name)
     name = config.node_name(node)
     obstacle = rejection(config, list(config.resources_of(group.id)), node, allow_paused=True)
     if obstacle:
         return advice(f"It cannot return there now: {obstacle}. For the other nodes, see:", "explain", name=group.name)
-    return advice(after_resume(intro, config, node), "group start", {"on": name}, group=group.name)
+    return after_resume(config, node, intro, "group start", {"on": name}, group=group.name)
 
 
-def after_resume(intro: str, config: Config, node: NodeId | None) -> str:
-    """Return the intro of a start on this node. A paused node refuses starts, and must be resumed first."""
+def after_resume(
+    config: Config, node: NodeId | None, intro: str, words: str, options: dict[str, str] | None = None, /, **names: str
+) -> str:
+    """Return the advice of a start on this node. A paused node refuses starts, and must be resumed first."""
     if node is None or not config.nodes[node].paused:
-        return intro
+        return advice(intro, words, options, **names)
     name = config.node_name(node)
-    return f"Nothing starts on {name} until you run '{command('node', 'resume', name)}'. {intro or 'Then run:'}"
+    resume = advice(f"Nothing starts on {name} until you run:", "node resume", node=name)
+    return in_turn(resume, advice(intro or "Then run:", words, options, **names))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
@@ -10,10 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.diagnostics.rules.autonomy_problems import held_failures, own_stopped_host
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
+from clussvc.diagnostics.validate.rows import declared_steps
 from clussvc.groups.autonomy.observation import with_answering_hosts, with_host_states
 from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
+from clussvc.model.suggestions import advice
 from clussvc.model.view import LiveView
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.state.farm_state import Farm, FarmHealth, FarmHost, HostCondition, farm_of
@@ -69,6 +70,7 @@ def _problem_row(problem: Problem) -> FarmProblemRow:
         "node": problem.node,
         "cause": f"{problem.cause.rstrip('.')}.",
         "next_step": problem.next_step,
+        **declared_steps(problem),
     }
 
 
@@ -87,7 +89,7 @@ def _with_cut_off_hosts(config: Config, farm: Farm, statuses: Mapping[str, Statu
         problem = about_resource(config, farm.resource, "nlb", host.node).warning(
             "nlb-host-unmanaged",
             f"The host {host.node} of {name} still serves, but its node is cut off and misses changes",
-            f"Repair its network, or stop the host: cluster nlb stop {shlex.join((name, host.node))}",
+            advice("Repair its network, or stop the host:", "nlb stop", farm=name, node=host.node),
         )
         hosts.append(replace(host, serves=serves, serving=True, problems=(problem,)))
     return replace(farm, hosts=tuple(hosts))

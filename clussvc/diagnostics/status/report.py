@@ -227,6 +227,9 @@ def _instance_row(found: Assessment, instance: Group) -> InstanceHealth:
         "lag_bytes": replica.lag_bytes if replica is not None else None,
         "lag_ms": replica.lag_ms if replica is not None else None,
     }
+    last = found.config.nodes.get(instance.owner) if instance.owned is None and instance.owner is not None else None
+    if last is not None and not last.up:
+        row["down_node"] = last.name
     if replica is not None and replica.candidate is not None:
         row["candidate"] = replica.candidate
     if replica is not None and (exclusion := Exclusion.within(replica.exclusion)):

@@ -11,6 +11,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.service_log.lines import format_duration, stamp
 from clussvc.model.settings import Timing
+from clussvc.model.suggestions import advice
 
 FREE_MB_MIN: Final = 500
 CLOCK_MS_MAX: Final = 1_000
@@ -72,7 +73,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     if len({facts["version"] for facts in reachable.values()}) > 1 or config.level < LEVEL_MAX:
         cluster, remedy = (
             Subject("system", "cluster", config.name),
-            "Upgrade all nodes, then run: cluster upgrade finish",
+            advice("Upgrade all nodes, then run:", "upgrade finish"),
         )
         yield cluster.warning("upgrade-incomplete", "A rolling upgrade is incomplete", remedy)
 

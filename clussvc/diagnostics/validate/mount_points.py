@@ -9,7 +9,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Level, Problem
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 from clussvc.state.constraints.dependencies import closure, named
 from clussvc.state.paths.implied import holders_of, is_in_effect, mounts_among, path_order
 from clussvc.state.paths.known_paths import NamedPath, named_paths
@@ -39,7 +39,7 @@ def _order_findings(config: Config, resource: Resource) -> Iterator[Problem]:
             risk = "needs" if implied.is_required else "could write below the mount point of"
             summary = f"{resource.name} {risk} {disk.name}, which is set to offline"
             verb = "start" if disk.enabled else "enable"
-            remedy = f"To {verb} the disk: {command('resource', verb, disk.name)}"
+            remedy = advice(f"To {verb} the disk:", f"resource {verb}", resource=disk.name)
             yield subject.warning("path-disk-offline", summary, remedy, cause=implied.because)
         elif is_in_effect(config, implied):
             summary = f"{resource.name} starts after {disk.name} and stops before it, because {implied.because}."

@@ -36,14 +36,14 @@ def fencing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
                 text += f" by the devices with Order={device.order}"
             elif config.fencing_required:
                 level, text = Level.FAIL, f"{text}, and with FencingRequired=1 its groups cannot fail over"
-            remedy = f"cluster fence set {shlex.quote(device.name)} Enabled=1"
+            remedy = advice("", "fence set", device=device.name, settings="Enabled=1")
             yield Subject("fencing", "node", node.name).result(level, "fence-device-disabled", text, remedy)
     for text, remedy in order_questions(config):
         yield Subject("fencing", "cluster", config.name).warning("fence-order-shared", text, remedy)
     fenced = {config.node_name(device.node) for device in config.fence_devices.values()}
     if names := ", ".join(name for name, facts in reachable.items() if not facts["self_fence"] and name not in fenced):
         text = f"No fencing is configured for {names}, so a resource that fails to stop cannot be fenced"
-        remedy = "Run 'cluster self-fence enable', or create a fence device."
+        remedy = advice("Create a fence device, or run:", "self-fence enable")
         yield Subject("fencing", "node", names).warning("no-fencing", text, remedy)
     yield from _resume_findings(config, reachable)
 
@@ -151,7 +151,7 @@ def site_findings(config: Config) -> Iterator[Problem]:
             yield cluster.warning("site-empty", text, "cluster config set PreferredSite=SITE")
         elif not any(node.weight for node in nodes):
             text = f"The preferred site {site} has only non-voting nodes, so it cannot win a tie"
-            remedy = f"cluster node set {min(node.name for node in nodes)} NodeWeight=1"
+            remedy = advice("", "node set", node=min(node.name for node in nodes), settings="NodeWeight=1")
             yield cluster.warning("site-without-votes", text, remedy)
     for group in config.groups.values():
         if group.instance_of is None and group.preferred_site and not nodes_in_site(config, group.preferred_site):

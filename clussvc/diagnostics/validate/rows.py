@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
+from clussvc.api.requests import encoded
 from clussvc.model.problems import Level, Problem
 
 if TYPE_CHECKING:
-    from clussvc.api.results.history import FindingRow
+    from clussvc.api.results.history import DeclaredSteps, FindingRow
 
 ROWS_MAX: Final = 2_000
 
@@ -26,7 +27,15 @@ def finding_row(problem: Problem) -> FindingRow:
         "group": problem.group,
         "node": problem.node,
         "cause": problem.cause,
+        **declared_steps(problem),
     }
+
+
+def declared_steps(problem: Problem) -> DeclaredSteps:
+    """Return the commands of a problem's next step, for a row that has only some of its fields."""
+    if problem.next_action is None:
+        return {}
+    return {"next_action": encoded(problem.next_action), "steps": [*map(encoded, problem.steps)]}
 
 
 def worst_first(problems: Iterable[Problem]) -> list[Problem]:

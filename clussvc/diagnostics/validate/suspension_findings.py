@@ -9,7 +9,7 @@ from clussvc.diagnostics.snapshot import Answers
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 
 TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
@@ -36,7 +36,7 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
     for group, because in ((groups[each], because) for each, because in reasons.items()):
         subject = Subject(TOPIC, "group", group.name, group.name)
         if not group.suspend_timeout_s:
-            remedy = f"Unless that is intended: {command('group', 'set', group.name)} SuspendTimeout=60"
+            remedy = advice("Unless that is intended:", "group set", group=group.name, settings="SuspendTimeout=60")
             yield subject.warning(
                 "suspension-off", f"{group.name} is not suspended, because its SuspendTimeout is 0.", remedy
             )

@@ -8,6 +8,7 @@ from clussvc.diagnostics.snapshot import Answers
 from clussvc.model.config import Config
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import base_timing
+from clussvc.model.suggestions import advice
 from clussvc.quorum.membership.adaptive.stalls import lease_for_pause
 from clussvc.state.nodes.lease_policy import STEPS_MS
 
@@ -19,7 +20,7 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     if 0 < config.maximum_lease_ms < base_ms:
         reason = config.lease_because if timing.adaptive else "it applies only to the profile auto"
         text = f"The lease of {base_ms} ms exceeds MaximumLease={config.maximum_lease_ms}, because {reason}."
-        yield cluster.warning("lease-limit", text, f"Change that, or run: cluster config set MaximumLease={base_ms}")
+        yield cluster.warning("lease-limit", text, _setting("Change that, or run:", f"MaximumLease={base_ms}"))
     if timing.adaptive:
         because = f", because {config.lease_because}" if config.lease_because else ""
         yield cluster.passed("lease", f"The timing profile auto uses a lease of {timing.lease_ms} ms{because}.")
@@ -27,7 +28,7 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
             subject = Subject("system", "node", node.name)
             if node.up and node.needed_lease_because and 0 < config.maximum_lease_ms <= base_ms < node.needed_lease_ms:
                 text = f"{node.name} {node.needed_lease_because}, and needs a longer lease than MaximumLease allows."
-                remedy = f"Remove the cause, or run: cluster config set MaximumLease={node.needed_lease_ms}"
+                remedy = _setting("Remove the cause, or run:", f"MaximumLease={node.needed_lease_ms}")
                 yield subject.warning("lease-too-short", text, remedy)
             elif node.up and node.needed_lease_ms == STEPS_MS[-1] and node.needed_lease_because:
                 text = f"{node.name} {node.needed_lease_because}, and the profile auto has reached its longest lease."
@@ -37,7 +38,7 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
             f"MinimumLease={config.minimum_lease_ms} has no effect, because it applies only to the profile auto. "
             f"The lease is {timing.lease_ms} ms."
         )
-        yield cluster.warning("lease-limit", text, f"Run: cluster config set TimingProfile={config.minimum_lease_ms}ms")
+        yield cluster.warning("lease-limit", text, _setting("Run:", f"TimingProfile={config.minimum_lease_ms}ms"))
     tolerated_ms = timing.waits.pause_ms
     worst_ms = max((facts.get("worst_stall_ms", 0) for facts in answers.values()), default=0)
     for name, facts in answers.items():
@@ -49,10 +50,15 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         if lease_ms is None:
             remedy = "Find out what paused the machine."
         elif timing.adaptive:
-            remedy = (
+            remedy = _setting(
                 "Groups are suspended meanwhile, and fail over unless they wait. To avoid that at the cost of slower"
-                f" failovers, run: cluster config set MinimumLease={lease_ms}"
+                " failovers, run:",
+                f"MinimumLease={lease_ms}",
             )
         else:
-            remedy = f"If that can recur, run: cluster config set TimingProfile={lease_ms}ms"
+            remedy = _setting("If that can recur, run:", f"TimingProfile={lease_ms}ms")
         yield Subject("system", "node", name).warning("lease-too-short", text, remedy)
+
+
+def _setting(intro: str, assignment: str) -> str:
+    return advice(intro, "config set", settings=assignment)

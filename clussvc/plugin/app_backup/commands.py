@@ -47,7 +47,7 @@ def backup(session: Session, group: str) -> Screen:
     return operations.perform(session, requests.backup(group), outcome)
 
 
-@query("application backups")
+@query("application backups", needs=requests.backups)
 @argument("group", GROUP)
 @_SOURCE
 def backups(session: Session, group: str, source: str | None) -> Screen:

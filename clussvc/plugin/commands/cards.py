@@ -31,7 +31,7 @@ class Card(NamedTuple):
     """The columns of a table. The values of a column ``Node`` are links."""
     rows: Sequence[Sequence[object]] = ()
     hints: Sequence[tuple[str, str]] = ()
-    """Sentences, each with a command line to copy, which may be empty."""
+    """Sentences, each with a command line to copy, which may be empty. A result of ``advice`` becomes a button."""
 
 
 Source = Callable[[Session, str], Iterable[Card]]

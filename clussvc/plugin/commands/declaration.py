@@ -15,10 +15,13 @@ the web console and, unless it has a grammar of its own, its cluster.exe form.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from clussvc.plugin.commands.kinds import Word
 from clussvc.plugin.commands.output.screen import Screen
+
+if TYPE_CHECKING:
+    from clussvc.api.requests import Declaration
 
 IGNORED: Final = "_"
 """The name of a parameter that is accepted, but not passed to the function."""
@@ -58,6 +61,8 @@ class Command(NamedTuple):
     """A ``local`` change acts on this machine or issues credentials, so it cannot be previewed."""
     function: Callable[..., Screen]
     parameters: tuple[Parameter, ...]
+    needs: Declaration | None = None
+    """The request whose role the command needs. The web console offers the command only to that role."""
 
     @property
     def help(self) -> str:
@@ -70,22 +75,26 @@ DECLARED: Final[dict[tuple[str, ...], Command]] = {}
 """The commands of the modules that have been imported, by their words."""
 
 
-def query[Function: Callable[..., Screen]](words: str) -> Callable[[Function], Function]:
-    """Declare a command that changes nothing."""
-    return _declare(words, "query")
+def query[Function: Callable[..., Screen]](
+    words: str, *, needs: Declaration | None = None
+) -> Callable[[Function], Function]:
+    """Declare a command that changes nothing. Name the request that it ``needs`` if not every role may send that."""
+    return _declare(words, "query", needs)
 
 
-def change[Function: Callable[..., Screen]](words: str, *, local: bool = False) -> Callable[[Function], Function]:
-    """Declare a command that changes something."""
-    return _declare(words, "local" if local else "change")
+def change[Function: Callable[..., Screen]](
+    words: str, *, local: bool = False, needs: Declaration | None = None
+) -> Callable[[Function], Function]:
+    """Declare a command that changes something. Name the request that it ``needs`` if operators may send that."""
+    return _declare(words, "local" if local else "change", needs)
 
 
 def _declare[Function: Callable[..., Screen]](
-    words: str, effect: Literal["query", "change", "local"]
+    words: str, effect: Literal["query", "change", "local"], needs: Declaration | None
 ) -> Callable[[Function], Function]:
     def register(function: Function) -> Function:
         path = tuple(words.split())
-        DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())))
+        DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())), needs)
         return function
 
     return register

@@ -100,6 +100,8 @@ class Session:
     """Prints a warning at once, before the change is made."""
     sent: list[Change] = field(default_factory=list)
     """The changes that were made."""
+    awaited_groups: list[str] = field(default_factory=list)
+    """The groups that the command has waited for. Their problems explain its failure."""
     stops: Mapping[str, Any] = field(default_factory=dict)
     """The latest answer of ``Cluster.stops``."""
     stops_before: Mapping[str, Any] | None = None

@@ -55,6 +55,19 @@ def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
     return _write(file, "The configuration", document, documents.to_yaml(document), session)
 
 
+def group_as_yaml(session: Session, group: str) -> str:
+    """Return one group's part of an export. Deploying it as it is changes nothing, and keeps the secrets."""
+    from clussvc.admin.document.durations import with_duration_units
+    from cluster_cli.inputs import documents
+
+    name = session.call(api.group.status(group))[0]["name"]
+    document = session.call(api.configuration.export(defaults=False, aliases=True))
+    groups = with_duration_units(document, _private_quantities(session))["groups"]
+    if name not in groups:
+        raise UsageError(f"'{name}' is an instance. Deploy its parallel group instead.")
+    return documents.to_yaml({"groups": {name: groups[name]}})
+
+
 def _private_quantities(session: Session) -> dict[str, dict[str, units.Quantity]]:
     quantities = {}
     for row in session.call(api.resource_type.types()):
@@ -118,7 +131,7 @@ def import_from(session: Session, file: Sequence[str], node: Sequence[str], **op
     return commands.importing.run(session, file, {**options, "node": ",".join(node)}, confirmed=True)
 
 
-@change("config adopt")
+@change("config adopt", needs=api.configuration.adopt)
 @argument("groups", GROUP, required=False, many=True)
 def adopt(session: Session, groups: Sequence[str]) -> Screen:
     """Take over running services without restarting them.

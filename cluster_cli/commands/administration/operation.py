@@ -90,7 +90,7 @@ def wait(session: Session, number: int, timeout_s: int | None) -> Screen:
     return outcome_of(row, lambda _: Screen(text=f"The {row['description']} has succeeded.", data=row))
 
 
-@change("operation cancel", local=True)
+@change("operation cancel", local=True, needs=api.operation.cancel)
 @_NUMBER
 def cancel(session: Session, number: int) -> Screen:
     """Roll a running operation back, and wait for that.

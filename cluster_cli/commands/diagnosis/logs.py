@@ -54,7 +54,7 @@ _SELECTION: Final = together(
 )
 
 
-@query("log show")
+@query("log show", needs=api.insight.log)
 @argument("name", Word("object"), required=False)
 @_SELECTION
 def show(session: Session, name: str | None, age_s: int | None, node: str | None, local_time: bool) -> Screen:

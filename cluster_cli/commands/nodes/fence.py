@@ -115,7 +115,7 @@ def agents(session: Session, agent: str | None) -> Screen:
     )
 
 
-@query("fence test")
+@query("fence test", needs=api.fence.test)
 @_NAME
 def test(session: Session, device: str) -> Screen:
     """Check that a device responds. Nothing is powered off."""

@@ -145,7 +145,7 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
     return commands.setup.join_tokens(session, [name], valid_for)
 
 
-@change("node pause")
+@change("node pause", needs=api.node.pause)
 @_NAME
 def pause(session: Session, node: str | None) -> Screen:
     """Assign no more groups to a node. It keeps those it has."""
@@ -155,7 +155,7 @@ def pause(session: Session, node: str | None) -> Screen:
     return common.table(session, "node", name)
 
 
-@change("node drain")
+@change("node drain", needs=api.node.drain)
 @_NAME
 def drain(session: Session, node: str | None) -> Screen:
     """Pause a node and move its groups to other nodes.
@@ -210,7 +210,7 @@ def _drain_outcome(
     return (WaitState.FAILED, "\n".join(problems[:PROBLEMS_MAX])) if problems else (progress, reason)
 
 
-@change("node resume")
+@change("node resume", needs=api.node.resume)
 @_NAME
 def resume(session: Session, node: str | None) -> Screen:
     """End a pause or drain. The drained groups return.
@@ -502,7 +502,7 @@ def confirm_down(session: Session, node: str) -> Screen:
     return common.table(session, "node", node)
 
 
-@change("node clear-failures")
+@change("node clear-failures", needs=api.node.clear_failures)
 @_NAME
 def clear_failures(session: Session, node: str) -> Screen:
     """Forget a node's recent pauses, lease losses and monitor crashes, so that groups may fail back to it."""

@@ -36,7 +36,7 @@ def status(session: Session) -> Screen:
     return Screen(text=f"{heading}\n\n{_table(session, state['nodes'])}", data=state)
 
 
-@query("self-fence test")
+@query("self-fence test", needs=api.self_fence.test)
 @_METHOD
 def test(session: Session, method: str | None) -> Screen:
     """Show the methods that would work on each node. Nothing is reset or stays armed."""

@@ -64,7 +64,7 @@ def show(session: Session, group: str) -> Screen:
     return of_group(session, group)
 
 
-@query("group logs")
+@query("group logs", needs=api.resource.logs)
 @argument("group", GROUP)
 @common.LOG_PARAMETERS
 def logs(
@@ -162,7 +162,7 @@ def rename(session: Session, group: str, new_name: str) -> Screen:
     return status(session, new_name)
 
 
-@change("group start")
+@change("group start", needs=api.group.online)
 @argument("group", GROUP, required=False)
 @flag("--all", "Start all groups.", "all_")
 @_INSTANCE
@@ -179,13 +179,12 @@ def start(session: Session, group: str | None, all_: bool, node: str | None, on:
     session.progress(f"Bringing resource group '{name}' online{f' on node {on!r}' if on else ''}...\n")
     session.change(api.group.online(name, on))
     if session.waits and on:
-        screen = _wait_until_online(session, name, limit_s, target=on, source=None)
-    else:
-        screen = common.wait_and_show(session, "group online", name, limit_s)
+        return _wait_until_online(session, name, limit_s, target=on, source=None)
+    screen = common.wait_and_show(session, "group online", name, limit_s)
     return common.after_start(session, [name], screen)
 
 
-@change("group stop")
+@change("group stop", needs=api.group.offline)
 @argument("group", GROUP, required=False)
 @flag("--all", "Stop all groups.", "all_")
 @_INSTANCE
@@ -216,10 +215,11 @@ def _all(session: Session, state: str, node: str | None) -> Screen:
     if not names:
         return status(session, None, node)
     outcome = common.wait_for_outcome(session, f"group {state}", names, session.limit_s(ONLINE_WAIT_S))
-    return outcomes.with_outcome(*outcome, status(session, None, node))
+    screen = outcomes.with_outcome(*outcome, status(session, None, node))
+    return common.after_start(session, names, screen) if state == "online" else screen
 
 
-@change("group restart")
+@change("group restart", needs=api.group.restart)
 @_NAME
 @option("--node", NODE, "Only the instance of a parallel group on this node.")
 def restart(session: Session, group: str, node: str | None = None) -> Screen:
@@ -230,7 +230,7 @@ def restart(session: Session, group: str, node: str | None = None) -> Screen:
     return commands.restart.restart(session, "group", group, node)
 
 
-@change("group move")
+@change("group move", needs=api.group.move)
 @_NAME
 @argument("node", NODE, required=False)
 @option("--from", NODE, "Move the instance of a parallel group that is on this node.", "source")
@@ -324,7 +324,7 @@ def owners(session: Session, group: str) -> Screen:
     )
 
 
-@change("group clear-failures")
+@change("group clear-failures", needs=api.group.clear_failures)
 @_NAME
 def clear_failures(session: Session, group: str) -> Screen:
     """Reset the fail counts, and retry what has failed."""

@@ -29,7 +29,7 @@ _SCOPE: Final = together(
 )
 
 
-@change("maintenance on")
+@change("maintenance on", needs=api.upkeep.hold)
 @_SCOPE
 @option("--for", Amount("duration", "s", maximum=999_999), "End it after this time; 1h by default.", "duration_s")
 def on(session: Session, duration_s: int | None, **scope: str | None) -> Screen:
@@ -40,7 +40,7 @@ def on(session: Session, duration_s: int | None, **scope: str | None) -> Screen:
     return hold(session, kind, name, duration_s or HOLD_S)
 
 
-@change("maintenance off")
+@change("maintenance off", needs=api.upkeep.hold)
 @_SCOPE
 def off(session: Session, **scope: str | None) -> Screen:
     """End maintenance mode."""
@@ -73,7 +73,7 @@ def hold(session: Session, kind: str, name: str | None, seconds: int) -> Screen:
     )
 
 
-@change("rebalance")
+@change("rebalance", needs=api.group.rebalance)
 @flag("--all", "Consider all groups, which is the default.", IGNORED)
 def rebalance(session: Session) -> Screen:
     """Move running groups to better nodes.

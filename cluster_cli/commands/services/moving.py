@@ -8,7 +8,7 @@ from typing import Any
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.engine.cluster import Cluster, Outcome
-from clussvc.plugin.commands.session import Session
+from clussvc.plugin.commands.session import Session, WaitState
 from cluster_cli.commands import common
 
 
@@ -23,7 +23,10 @@ def wait_until_online(session: Session, groups: Sequence[str], limit_s: float | 
     def wait(_: Cluster, goal: str, names: Sequence[str], round_s: float | None) -> Outcome:
         return Outcome(*common.wait_for_outcome(session, goal, names if names[1:] else names[0], round_s))
 
-    return waits.wait_until_online(session.cluster, groups, limit_s, wait)
+    outcome = waits.wait_until_online(session.cluster, groups, limit_s, wait)
+    if outcome.state is WaitState.DONE and (crash := common.first_crash(session, groups)):
+        return Outcome(WaitState.FAILED, crash)
+    return outcome
 
 
 def misplaced(row: Mapping[str, Any], *, target: str | None = None, source: str | None = None) -> str:

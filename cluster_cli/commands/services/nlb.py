@@ -92,21 +92,21 @@ def delete(session: Session, farm: str, whole_group: bool) -> Screen:
     return operations.perform(session, start, lambda _: waiting.deleted(plan))
 
 
-@change("nlb start")
+@change("nlb start", needs=api.nlb.control)
 @_HOSTS
 def start(session: Session, farm: str, node: str | None, port: RuleScope | None) -> Screen:
     """Make a host, or all hosts, serve clients again."""
     return _control(session, farm, node, "enable" if port else "start", port)
 
 
-@change("nlb stop")
+@change("nlb stop", needs=api.nlb.control)
 @_HOSTS
 def stop(session: Session, farm: str, node: str | None, port: RuleScope | None) -> Screen:
     """Make a host, or all hosts, stop serving. Open connections are lost."""
     return _control(session, farm, node, "disable" if port else "stop", port)
 
 
-@change("nlb drain")
+@change("nlb drain", needs=api.nlb.control)
 @_HOSTS
 def drain(session: Session, farm: str, node: str | None, port: RuleScope | None) -> Screen:
     """Accept no new connections, and stop when the open ones have ended.

@@ -167,7 +167,7 @@ def _summary(row: Mapping[str, Any]) -> str:
     return str(row["text"])
 
 
-@query("resource logs")
+@query("resource logs", needs=api.resource.logs)
 @_NAME
 @common.LOG_PARAMETERS
 def logs(
@@ -232,7 +232,7 @@ def rename(session: Session, resource: str, new_name: str) -> Screen:
     return common.table(session, "resource", new_name)
 
 
-@change("resource start")
+@change("resource start", needs=api.resource.online)
 @_NAME
 @_INSTANCE
 def start(session: Session, resource: str, node: str | None) -> Screen:
@@ -241,10 +241,11 @@ def start(session: Session, resource: str, node: str | None) -> Screen:
     session.progress(f"Bringing resource '{name}' online...\n")
     session.change(api.resource.online(name))
     screen = common.wait_and_show(session, "resource online", name, session.limit_s(WAIT_S))
+    session.awaited_groups += [row["group"] for row in screen.data]
     return common.after_start(session, [row["group"] for row in screen.data], screen)
 
 
-@change("resource stop")
+@change("resource stop", needs=api.resource.offline)
 @_NAME
 @_INSTANCE
 def stop(session: Session, resource: str, node: str | None) -> Screen:
@@ -276,7 +277,7 @@ def enable(session: Session, resource: str) -> Screen:
     return screen
 
 
-@change("resource restart")
+@change("resource restart", needs=api.resource.restart)
 @_NAME
 @_INSTANCE
 def restart(session: Session, resource: str, node: str | None = None) -> Screen:
@@ -299,7 +300,7 @@ def run(session: Session, resource: str, command: Sequence[str], node: str | Non
     return one_off.run(session, resource, command, node)
 
 
-@change("resource reload")
+@change("resource reload", needs=api.resource.reload)
 @_NAME
 def reload(session: Session, resource: str) -> Screen:
     """Write a program's configuration files and send its ReloadSignal.
@@ -534,7 +535,7 @@ def fail(session: Session, resource: str, node: str | None) -> Screen:
     return common.table(session, "resource", name)
 
 
-@change("resource clear-failures")
+@change("resource clear-failures", needs=api.group.clear_failures)
 @_NAME
 def clear_failures(session: Session, resource: str) -> Screen:
     """Reset the fail counts of a resource's group, and retry what has failed."""

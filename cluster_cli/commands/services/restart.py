@@ -31,6 +31,7 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
         return operations.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))
     session.progress(f"Restarting {kind} '{name}'...\n")
     dependents = waits.online_dependents(session.cluster, [group])
+    session.awaited_groups += [group, *dependents]
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))
     outcome = waits.wait_until_restarted(session.cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
     return common.after_start(session, [group], outcomes.with_outcome(*outcome, common.table(session, kind, shown)))

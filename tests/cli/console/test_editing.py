@@ -254,14 +254,21 @@ def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, p
     name = "Ann's Server"
     console.command("res", name, "/create", "/group:APP", "/type:File Server")
     page.evaluate("name => { location.hash = `#resource=${encodeURIComponent(name)}`; }", name)
-    expect_text(page, f"cluster file-server join {shlex.quote(name)} --domain DOMAIN --user Administrator")
+    page.locator(".card:has(h2:text('Active Directory'))").get_by_role("button", name="Join a domain").click()
+    expect(page.get_by_label("User", exact=True)).to_have_value("Administrator")
+    page.get_by_label("Domain", exact=True).last.fill("ad.example.com")
+    page.get_by_label("Password", exact=True).fill("hunter2")
+    press(page, "Review")
+    expect_text(page, re.compile(f"cluster file-server join {re.escape(shlex.quote(name))}|offline"), "dialog")
+    press(page, "Cancel")
+    press(page, "Cancel")
 
     console.command("res", name, "/priv", "Domain=ad.example.com", "ComputerName=FS1")
     console.command("res", name, "/online")
     server, text = console.access.config().resource_named(name).id, "No domain controller answers"
     console.access.execute(SetResourceWarning(resource=server, node=NodeId(1), key="domain", text=text))
     expect_text(
-        page, re.compile(r"ad\.example\.com.*FS1.*file-server status"), ".card:has(h2:text('Active Directory'))"
+        page, re.compile(r"ad\.example\.com.*FS1.*Test the membership"), ".card:has(h2:text('Active Directory'))"
     )
     expect_text(page, text)
 

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -62,7 +63,11 @@ class Page:
         return answer(self.socket, self.session, "127.0.0.1", request)
 
     def run(self, *commands, **options):
-        return self.send({"commands": [*commands], **options})
+        reply = self.send({"commands": [*commands], **options})
+        while "following" in reply:
+            time.sleep(0.01)
+            reply = self.send({"result": reply["following"]})
+        return reply
 
     def refusal(self, *commands, **options):
         with pytest.raises(REFUSALS) as refused:
@@ -106,7 +111,10 @@ def file_events():
 
     def record(event, arguments):
         if by_thread and event.startswith(("open", "os.", "socket.connect")):
-            by_thread.get(threading.get_ident(), []).append(repr(arguments))
+            is_command = threading.current_thread().name == "command"  # It runs on behalf of the test's thread.
+            for thread, events in [*by_thread.items()]:
+                if is_command or thread == threading.get_ident():
+                    events.append(repr(arguments))
 
     with confinement.confined("", None):  # Hooks run in the order of their installation.
         pass

@@ -205,7 +205,8 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
     is_spare_now = in_sync is False and running and is_spare(config, primary, node.id)
     lag_bytes = lag_ms = None
     if (
-        own
+        node.up
+        and own
         and own.until_ms
         and newest
         and newest.until_ms

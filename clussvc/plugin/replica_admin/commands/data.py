@@ -37,7 +37,7 @@ def rebuild(session: Session, group: str, node: str) -> Screen:
     return operations.perform(session, requests.rebuild(group, node), outcome)
 
 
-@query("replica kept")
+@query("replica kept", needs=api.resource.start_job)
 @argument("group", GROUP)
 def kept(session: Session, group: str) -> Screen:
     """List the data that were set aside on each node."""

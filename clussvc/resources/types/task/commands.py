@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from clussvc.model.programs.task_runs import Outcome
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone
 from clussvc.plugin.commands import outcomes
@@ -43,7 +43,7 @@ def show(session: Session, resource: str) -> Screen:
     return Screen(text=text or f"Group '{resource}' has no scheduled tasks.", data=tasks)
 
 
-@change("task run")
+@change("task run", needs=requests.run)
 @argument("resource", RESOURCE)
 def run_now(session: Session, resource: str) -> Screen:
     """Run a task now, in addition to its schedule.
@@ -85,7 +85,7 @@ def _await_run(session: Session, name: str, request: int) -> Screen:
         Outcome.INTERRUPTED: "was interrupted",
     }
     text = f"The run of '{name}' on {run['node']} {endings[run['outcome']]}."
-    session.advise(f"For its output: {command('logs', name)}")
+    session.advise(advice("For its output:", "logs", resource=name))
     return replace(screen, text=text) if state is WaitState.DONE else outcomes.with_outcome(state, text, screen)
 
 

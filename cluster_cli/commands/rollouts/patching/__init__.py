@@ -64,7 +64,7 @@ def _given(options: Mapping[str, str | None]) -> dict[str, str]:
     return {f"Patch{name.title().replace('_', '')}": text for name, text in options.items() if text is not None}
 
 
-@change("patch run")
+@change("patch run", needs=api.patch.run)
 @option("--nodes", NODE, "Patch only these nodes, separated by commas.", many=True)
 @_SETTINGS
 def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen:

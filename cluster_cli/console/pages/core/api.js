@@ -6,6 +6,8 @@ const ROLES = ["read-only", "operator", "administrator"];
 const TIMEOUT_MS = 150_000; // Longer than CALL_TIMEOUT_S, for which the console waits for the cluster service.
 const CHANGE_TIMEOUT_MS = 1_800_000; // The console itself applies a document that is too large for an operation.
 const OPERATION_POLL_MS = 1_000;
+const RESULT_POLL_MS = 400;
+const RESULT_SILENCE_MS = 60_000;
 
 export const may = (role) => ROLES.indexOf(session()?.role) >= ROLES.indexOf(role);
 export const query = (...request) => post({ ask: request });
@@ -20,7 +22,23 @@ export function commandOn(kind, name, verb, values = {}) {
 }
 
 // Runs a command without a preview. Changes should go through confirm().
-export const run = (call) => post({ commands: [call] });
+export const run = async (call) => resultOf(await post({ commands: [call] }));
+
+// Returns the final reply of a command that is still waiting for its result; see console/following.py.
+export async function resultOf(first) {
+  let reply = first;
+  let answeredMs = performance.now();
+  while (reply.following) {
+    await new Promise((resolve) => setTimeout(resolve, RESULT_POLL_MS));
+    try {
+      reply = await post({ result: reply.following });
+      answeredMs = performance.now();
+    } catch (error) {
+      if (!error.transient || performance.now() - answeredMs > RESULT_SILENCE_MS) throw error;
+    }
+  }
+  return reply;
+}
 
 // Returns an operation once it has ended. The node may restart meanwhile, so a request without an answer is repeated.
 export async function operationEnded(number) {
@@ -47,10 +65,12 @@ export async function post(body, { signal, changes = false, repeat = !changes } 
     const token = session().pass;
     const limit = signal ?? AbortSignal.timeout(changes ? CHANGE_TIMEOUT_MS : TIMEOUT_MS);
     const { status, answer } = await send("/ask", body, { token, signal: limit }).catch(() => {
-      throw new Error(`This node does not answer${changes ? "; the change may have been made" : ""}.`);
+      const message = `This node does not answer${changes ? "; the change may have been made" : ""}.`;
+      throw Object.assign(new Error(message), { transient: true });
     });
     if (status !== 401) {
-      if ("error" in answer) throw Object.assign(new Error(answer.error), { code: answer.code, risks: answer.risks });
+      const { error, code, risks } = answer;
+      if ("error" in answer) throw Object.assign(new Error(error), { code, risks, transient: status === 503 });
       return answer.ok;
     }
     if (session()?.pass === token) {

@@ -17,6 +17,7 @@ let known = NOTHING_KNOWN;
 export const state = {
   cluster: null, // Cluster.status
   health: null, // Insight.health
+  roles: {}, // The role of each command; see roles.js.
   matching: "", // Only groups whose names contain this text are listed.
   cost_ms: 0, // How long the node took to compute the health.
   updatedMs: 0,

@@ -4,6 +4,7 @@ import { capitalized } from "../core/format.js";
 import { MASK, displayed, entriesOf, fieldText, textOf } from "../core/values.js";
 import { checkbox, choice, field, fill, h, notice, propertyName } from "../widgets/index.js";
 import { Entries } from "./entries.js";
+import { Files } from "./files.js";
 
 const EXAMPLES = { ms: "30 s or 10 min", s: "30 s or 10 min", min: "2 h or -30 min", h: "6 h or 2 d" };
 const ON = ["1", "true", "yes", "on"];
@@ -38,6 +39,7 @@ function inputFor(spec, stored) {
 
 // Returns the field for a value. `names` are those of the items of a secret list.
 export function controlFor(spec, stored = null, { label = propertyName(spec), names = [] } = {}) {
+  if (spec.control === "list" && spec.multiline) return new Files(spec, stored, label);
   return spec.control === "entries" ? new Entries(spec, names, label) : new Control(spec, stored, label);
 }
 

@@ -64,7 +64,7 @@ export async function propertyControls({ ask, specs, lines }, extras = null) {
     basis,
     settings: () => settingsOf(parts),
     emptied: () => changes().filter(({ value }) => value === null).map((change) => change.name),
-    unchanged: () => changes().map((change) => basis(change.name, change.before)),
+    unchanged: () => changes().map((change) => basis(change.relies ?? change.name, change.before)),
     async rebase() {
       [lines, secretNames, fingerprints] = await Promise.all([query(...ask), ...loadSecrets()]);
       for (const control of controls) control.rebase(valueIn(lines, control.spec.name), namesOf(control.spec));

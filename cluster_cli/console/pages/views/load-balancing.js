@@ -102,9 +102,10 @@ function hostRow(farm, host) {
 }
 
 // The headline already says that nobody is served, so that problem adds only its next step.
-function problem({ headline }, { health, cause, next_step: step }) {
+function problem({ headline }, row) {
+  const { health, cause } = row;
   const tone = { failed: "bad", unknown: "idle" }[health] ?? "warn";
-  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep({ next_step: step }));
+  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep(row));
 }
 
 function problems(farm) {

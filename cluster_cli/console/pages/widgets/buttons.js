@@ -1,6 +1,7 @@
 // Buttons and menus of actions.
 
 import { h } from "../core/dom.js";
+import { mayRun } from "../core/roles.js";
 import { icon } from "./icons.js";
 
 // `subject` completes the accessible name, as in "Move WEB", where a page has several buttons with one label.
@@ -16,9 +17,12 @@ export function button(label, onclick, { icon: name, kind = "", subject = "", ic
 
 export const submitButton = (label, kind = "primary") => h(`button.${kind}`, { type: "submit" }, label);
 
-// A button that opens a menu of { label, icon, danger, run }. False entries are skipped.
+// False entries are skipped, and so are those whose `command` the user's role does not allow.
+const offered = (entries) => entries.filter((entry) => entry && (!entry.command || mayRun(entry.command)));
+
+// A button that opens a menu of { label, icon, danger, command, run }.
 export function menu(subject, entries) {
-  const items = entries.filter(Boolean);
+  const items = offered(entries);
   if (!items.length) return null;
   const options = { icon: "more", iconOnly: true, subject: `for ${subject}` };
   const opener = button("More actions", (event) => openMenu(event.currentTarget, items), options);
@@ -28,7 +32,7 @@ export function menu(subject, entries) {
 
 // Shows the entries that are named in `prominent` as buttons, and the others in a menu.
 export function actionBar(subject, entries, prominent) {
-  const all = entries.filter(Boolean);
+  const all = offered(entries);
   const asButton = ({ label, icon, run }) => button(label, run, { icon, subject });
   return [
     all.filter((each) => prominent.includes(each.label)).map(asButton),

@@ -1,40 +1,42 @@
 // The confirmation dialog. It previews a command, shows its impact, and runs exactly that command.
 
-import { may, operationEnded, post } from "../core/api.js";
+import { may, post } from "../core/api.js";
 import { fill, h, patch } from "../core/dom.js";
+import { mayRun } from "../core/roles.js";
 import { button, submitButton } from "./buttons.js";
 import { dialog, dialogButtons } from "./dialogs.js";
 import { field, form } from "./fields.js";
 import { impactOf, isRisky } from "./impact.js";
 import { alarm, notice } from "./layout.js";
+import { followToResult } from "./outcome.js";
 import { codeBlock } from "./text.js";
 import { toast } from "./toasts.js";
 
 const TYPING_PAUSE_MS = 150;
-const STILL_RUNNING = 997;
 
 // commands() returns a command (see core/api.js), or a list of commands that are applied as one change.
 //
 // Options: `inputs` are fields that commands() reads, and `intro` is shown above them. `label` names the confirming
 // button, `back` the other one, and `done` is the message afterwards. The user must type the text `typed` to confirm.
 // `preview: false` is for changes that cannot be simulated. `unchanged` lists what the page showed (see
-// core/values.js). then(reply) runs after the change. failed(error) may take over an error by returning true,
+// core/values.js). then(reply) runs once the result is known. failed(error) may take over an error by returning true,
 // which closes the dialog. `reason: false` is for commands that do not record one. accepted() runs as soon as the
 // change is made or its operation has started.
 export function confirm(title, commands, options = {}) {
   return new Confirmation(title, commands, options).open;
 }
 
-// A button that opens the confirmation dialog; null if the user lacks the role.
-export function action(label, call, { icon, kind, subject = "", role = "operator", title, ...options } = {}) {
-  if (!may(role)) return null;
+// A button that opens the confirmation dialog; null if the user lacks the command's role, or else `role`.
+export function action(label, call, { icon, kind, subject = "", role, title, ...options } = {}) {
+  if (!(call.command && !role ? mayRun(call.command) : may(role ?? "operator"))) return null;
   const onclick = () => confirm(title ?? `${label} ${subject}`.trim(), () => call, options);
   return button(label, onclick, { icon, kind, subject });
 }
 
 // A menu entry that opens the confirmation dialog; see actionBar().
 export function entry(label, icon, title, call, options = {}) {
-  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
+  const run = () => confirm(title, () => call, { label, ...options });
+  return { label, icon, danger: options.danger, command: call.command, run };
 }
 
 class Confirmation {
@@ -101,6 +103,10 @@ class Confirmation {
       return this.showError(reply);
     }
     if (!keepProblem) fill(this.problem);
+    if (!may(reply.role)) {
+      this.yes.disabled = true;
+      fill(this.problem, alarm(`This change needs the role ${reply.role}.`));
+    }
     this.risks = reply.risks;
     this.yes.className = this.options.danger || isRisky(reply) ? "danger" : "primary";
     patch(this.impact, impactOf(reply));
@@ -123,7 +129,7 @@ class Confirmation {
   }
 
   async apply() {
-    const { typed, done, then } = this.options;
+    const { typed } = this.options;
     if (typed && this.proof.value !== typed) {
       this.proof.setCustomValidity(`Type ${typed} exactly.`);
       return this.proof.reportValidity();
@@ -143,9 +149,7 @@ class Confirmation {
     }
     this.open.close();
     this.options.accepted?.();
-    if (reply.operation) return follow(this.title, done, reply, then);
-    report(this.title, done, reply);
-    then?.(reply);
+    followToResult(this.title, reply, this.options);
   }
 
   // Closing the dialog does not cancel a running command; its result then arrives as a toast.
@@ -155,22 +159,4 @@ class Confirmation {
     this.no.textContent = busy ? "Close" : (this.options.back ?? "Cancel");
     for (const input of this.form.querySelectorAll(".field")) input.inert = busy;
   }
-}
-
-// An operation continues in the cluster, and the pages show its progress. Its outcome arrives as a toast.
-async function follow(title, done, reply, then) {
-  toast(`${title}: started as operation ${reply.operation}`, { notes: reply.notes });
-  const operation = await operationEnded(reply.operation).catch((error) => ({ status: "unknown", error }));
-  if (operation.status === "succeeded") {
-    toast(done ?? `${title}: done`, { notes: reply.notes });
-    return then?.(reply);
-  }
-  const notes = [operation.error?.message, operation.left_behind].filter(Boolean);
-  toast(`${title}: ${operation.status.replace("-", " ")}`, { tone: operation.cancelled_by ? "warn" : "bad", notes });
-}
-
-function report(title, done, { status, problem, notes }) {
-  if (!problem) return toast(done ?? `${title}: done`, { notes });
-  const [tone, outcome] = status === STILL_RUNNING ? ["warn", "still in progress"] : ["bad", "failed"];
-  toast(`${title}: ${outcome}`, { tone, notes: [problem, ...notes] });
 }

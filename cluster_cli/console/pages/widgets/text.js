@@ -45,7 +45,8 @@ export function sentences({ parts }, shown = (line) => line) {
   return parts.filter(([, lines]) => lines.length).map(part);
 }
 
-export function findings(found) {
-  const line = (each) => [badge(each.level), [each.text, each.remedy && h("div.muted", each.remedy)]];
+// remedyOf(finding) may add the controls of its next step.
+export function findings(found, remedyOf = (finding) => finding.remedy) {
+  const line = (each) => [badge(each.level), [each.text, each.remedy && h("div.muted", remedyOf(each))]];
   return table(["Result", "Finding"], found.map(line), { empty: "Nothing was found." });
 }

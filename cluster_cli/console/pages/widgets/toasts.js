@@ -1,4 +1,4 @@
-// Short messages about finished actions.
+// Short messages about actions that are in progress or have ended.
 
 import { h } from "../core/dom.js";
 import { button } from "./buttons.js";
@@ -8,16 +8,20 @@ const SHOWN_MS = 5_000;
 const TOASTS_MAX = 3;
 
 // Bad news stays until it is dismissed. The notes of a success stay until then, or until the next action has ended.
-export function toast(text, { tone = "good", notes = [] } = {}) {
+// A note is a text or an element. `controls` are the buttons and links of the next steps. Returns the toast.
+export function toast(text, { tone = "good", notes = [], controls = [] } = {}) {
   const area = document.querySelector("#toasts");
+  const offered = controls.flat().filter(Boolean);
+  const paragraph = (note) => (typeof note === "string" ? h("p.lines", note) : note);
   const made = h(
     `div.toast.${tone}`,
     icon(TONE_ICONS[tone]),
-    h("div", h("strong", text), notes.map((each) => h("p", each))),
+    h("div", h("strong", text), notes.map(paragraph), offered.length > 0 && h("p.toast-controls", offered)),
     button("Dismiss", () => made.remove(), { icon: "close", iconOnly: true, kind: "ghost" }),
   );
-  for (const each of area.querySelectorAll(".toast.good")) each.remove();
+  for (const success of area.querySelectorAll(".toast.good")) success.remove();
   area.append(made);
-  if (area.children.length > TOASTS_MAX) area.firstChild.remove();
-  if (tone === "good" && !notes.length) setTimeout(() => made.remove(), SHOWN_MS);
+  if (area.children.length > TOASTS_MAX) (area.querySelector(".toast.info") ?? area.firstChild).remove();
+  if (tone === "good" && !notes.length && !offered.length) setTimeout(() => made.remove(), SHOWN_MS);
+  return made;
 }

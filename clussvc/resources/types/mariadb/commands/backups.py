@@ -81,7 +81,7 @@ def backup(session: Session, group: str, kind: str | None) -> Screen:
     return shared.take_backup(session, database, kind or "incr")
 
 
-@query("mariadb backups")
+@query("mariadb backups", needs=api.resource.start_job)
 @argument("group", kinds.GROUP)
 @repository_options
 def backups(session: Session, group: str, **given: Any) -> Screen:
@@ -133,7 +133,7 @@ def restore(session: Session, group: str, undo: bool, label: str | None, node: s
     return procedure.perform(session, requests.restore(group, node=node, **arguments))
 
 
-@query("mariadb kept")
+@query("mariadb kept", needs=api.resource.start_job)
 @argument("group", kinds.GROUP)
 def kept(session: Session, group: str) -> Screen:
     """List the data that restores and rebuilds have kept."""

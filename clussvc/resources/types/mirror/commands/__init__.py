@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
 from clussvc.model.facts.replicas.mirrors import format_size
+from clussvc.model.suggestions import advice
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
@@ -141,7 +142,7 @@ def create(
     session.change_many(changes)
     if session.whatif:
         return outcomes.done("")
-    session.advise(f"Bring it online with: cluster group start {shlex.quote(group)}")
+    session.advise(advice("Bring it online with:", "group start", group=group))
     return _screen(session.call(requests.status(name)))
 
 

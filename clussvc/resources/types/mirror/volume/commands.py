@@ -8,7 +8,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.engine.jobs import await_job
 from clussvc.model.security.risks import Risk, RiskKind
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 from clussvc.model.user_input import units
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
@@ -104,7 +104,7 @@ def create(
     )
     if session.whatif:
         return outcomes.done("")
-    session.advise(f"Bring it online with: {command('group', 'start', group)}")
+    session.advise(advice("Bring it online with:", "group start", group=group))
     return _screen(session, session.call(requests.status(group)))
 
 
@@ -177,7 +177,7 @@ def _kept(session: Session, node: str | None) -> list[Row]:
     return sorted(copies, key=lambda copy: copy["id"])
 
 
-@query("volume kept")
+@query("volume kept", needs=requests.kept)
 def kept(session: Session) -> Screen:
     """List the data that deleted and rebuilt volumes have left on the nodes."""
     copies = _kept(session, None)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc import api
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import GROUP, TEXT, Choice
 from clussvc.plugin.commands.output.screen import Screen
@@ -54,7 +55,7 @@ def backup(session: Session, group: str, kind: str | None) -> Screen:
     return take_backup(session, database, kind or "incr")
 
 
-@query("postgresql backups")
+@query("postgresql backups", needs=api.resource.start_job)
 @argument("group", GROUP)
 @repository_options
 def backups(session: Session, group: str, **given: Any) -> Screen:

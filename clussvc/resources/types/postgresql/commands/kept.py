@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc import api
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import (
     GROUP,
@@ -18,7 +19,7 @@ from clussvc.resources.types.postgresql.operations.data_exchange import STAGED, 
 from clussvc.resources.types.postgresql.operations.database import refuse_during_upgrade
 
 
-@query("postgresql kept")
+@query("postgresql kept", needs=api.resource.start_job)
 @argument("group", GROUP)
 def kept(session: Session, group: str) -> Screen:
     """List the data that repairs, restores and upgrades have kept."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, query
@@ -24,7 +25,7 @@ from clussvc.resources.types.postgresql.commands.database import Database
 CREATE_TIMEOUT_S: Final = 15.0
 
 
-@query("postgresql slot-list")
+@query("postgresql slot-list", needs=api.resource.start_job)
 @argument("group", GROUP)
 def slot_list(session: Session, group: str) -> Screen:
     """List the primary's replication slots, and the nodes on which they would survive a failover."""

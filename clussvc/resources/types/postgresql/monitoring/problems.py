@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.operations import Operation
 from clussvc.model.resources.traits import ADDRESS_KIND
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice, command
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish, is_rollback, verb_of
 from clussvc.state.hooks.results import ResourceProblem
 from clussvc.state.hooks.views import ResourceView
@@ -104,7 +104,7 @@ def _explain(latest: Operation | None, rollback: str, *, is_reverting: bool) -> 
     """Return the cause and the remedy, from the latest operation if that accounts for the phase."""
     if latest is not None and not latest.ended:
         cause = f"operation {latest.number} is {latest.status.value.replace('-', ' ')}"
-        return cause, f"Follow it: {command('operation', 'wait', str(latest.number))}"
+        return cause, advice("Follow it:", "operation wait", number=str(latest.number))
     cause = "its command is still running, or was interrupted"
     remedy = f"If the command has ended, repeat it, or go back: {rollback}"
     if latest is not None and latest.progress.error is not None:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.model.suggestions import advice
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.cards import Card, resource_cards
@@ -60,7 +61,7 @@ def list_(session: Session) -> Screen:
     return Screen(text=text if rows else "There are no File Servers.", data=data)
 
 
-@query("file-server status")
+@query("file-server status", needs=api.resource.start_job)
 @_SERVER
 def status(session: Session, server: str) -> Screen:
     """Show a server's membership, and test it at a domain controller. Fails if the test does."""
@@ -120,7 +121,7 @@ def change_password(session: Session, server: str) -> Screen:
     )
 
 
-@query("file-server id")
+@query("file-server id", needs=api.resource.start_job)
 @_SERVER
 @_ACCOUNT
 def id_(session: Session, server: str, account: str) -> Screen:
@@ -157,23 +158,19 @@ def _checked(account: str) -> str:
 
 @resource_cards
 def domain(session: Session, server: str) -> Iterator[Card]:
-    """Yield the card of the server's domain. A join needs a password, so the card only shows its command."""
+    """Yield the card of the server's domain."""
     values = find_server(session.cluster, server)["values"]
-
-    def line(verb: str, *options: str) -> str:
-        return shlex.join(("cluster", "file-server", verb, server, *options))
-
+    join_ = advice("", "file-server join", {"user": "Administrator"}, server=server)
     if not values.get("Domain"):
-        hint = "No domain is set, so only local accounts can log in. To join one, start the server's disk and run:"
-        yield Card("Active Directory", hints=[(hint, line("join", "--domain", "DOMAIN", "--user", "Administrator"))])
+        hint = "No domain is set, so only local accounts can log in. A join needs the server's disk online."
+        yield Card("Active Directory", hints=[(hint, join_)])
         return
     # The properties do not prove a join, because they can be set or applied without one.
-    test = "While the server runs, this page lists the problems of its membership. To test it now, run:"
-    join_ = "If the server has not joined yet, run this on a node. Add --reuse-account if its computer account exists."
+    test = "While the server runs, this page lists the problems of its membership."
     yield Card(
         "Active Directory",
         facts=[("Domain", values["Domain"]), ("Computer name", values.get("ComputerName"))],
-        hints=[(test, line("status")), (join_, line("join", "--user", "Administrator"))],
+        hints=[(test, advice("", "file-server status", server=server)), ("If the server has not joined yet:", join_)],
     )
 
 

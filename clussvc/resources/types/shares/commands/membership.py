@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc.api.requests import Change, Start
+from clussvc.model.suggestions import advice
 from clussvc.plugin.commands import operations, outcomes, secret_values
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output.screen import Screen
@@ -32,7 +33,7 @@ def join(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
         return _preview(session, planned)
     result = _complete(session, requests.join(name, user, _password(given), **options))
     if server["state"] != "Online":
-        session.advise(f'Start it with: cluster resource start "{name}"')
+        session.advise(advice("Start it with:", "resource start", resource=name))
     return outcomes.done(f"'{name}' is joined to {result['domain']} as {result['host_name']}.", result)
 
 

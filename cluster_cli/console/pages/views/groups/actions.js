@@ -1,6 +1,7 @@
-// What a user can do with a group or a resource. Each function returns menu entries for the user's role.
+// What a user can do with a group or a resource. Each function returns menu entries. Each names its command, and is
+// shown only to the roles that may run that.
 
-import { command, commandOn, may } from "../../core/api.js";
+import { command, commandOn } from "../../core/api.js";
 import { editProperties, editResourceSettings } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners, editPreferredOwners } from "../../forms/relations.js";
 import { choice, confirm, entry, field, h, hrefOf, pageHash } from "../../widgets/index.js";
@@ -50,30 +51,25 @@ function beginMaintenance(name) {
 }
 
 export function groupActions(group, nodes) {
-  if (!may("operator")) return [];
   const { name } = group;
   const call = (verb) => commandOn("group", name, verb);
   const endMaintenance = command("maintenance off", { group: name });
-  const operations = [
+  return [
     ...lifecycle("group", group),
-    !group.parallel && { label: "Move", icon: "move", run: () => move(group, nodes) },
+    !group.parallel && { label: "Move", icon: "move", command: "group move", run: () => move(group, nodes) },
     group.maintenance
       ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, endMaintenance)
-      : { label: "Maintenance mode", icon: "wrench", run: () => beginMaintenance(name) },
+      : { label: "Maintenance mode", icon: "wrench", command: "maintenance on", run: () => beginMaintenance(name) },
     group.health !== "ok" && entry("Clear failures", "check", `Clear the failures of ${name}`, call("clear-failures")),
-  ];
-  if (!may("administrator")) return operations;
-  return [
-    ...operations,
-    { label: "Preferred owners", icon: "node", run: () => editPreferredOwners(name) },
-    { label: "Policies", icon: "edit", run: () => editProperties("group", name) },
-    { label: "Rename", icon: "edit", run: () => rename("group", name) },
-    { label: "Delete", icon: "trash", danger: true, run: () => deleteGroup(name) },
+    { label: "Preferred owners", icon: "node", command: "group set-owners", run: () => editPreferredOwners(name) },
+    { label: "Policies", icon: "edit", command: "group set", run: () => editProperties("group", name) },
+    { label: "Rename", icon: "edit", command: "group rename", run: () => rename("group", name) },
+    { label: "Delete", icon: "trash", danger: true, command: "group delete", run: () => deleteGroup(name) },
   ];
 }
 
 export function instanceActions(group, { node, observed }) {
-  if (!may("operator") || !node) return [];
+  if (!node) return [];
   const call = (verb) => commandOn("group", group, verb, { node });
   return [
     observed !== "Online" && entry("Start", "play", `Start ${group} on ${node}`, call("start")),
@@ -92,29 +88,28 @@ function moveResource(name, group) {
 
 // `resource.maintenance` says whether the resource itself is in maintenance mode.
 export function resourceActions(resource, group) {
-  if (!may("operator")) return [];
   const { name, type, maintenance } = resource;
   const call = (verb) => commandOn("resource", name, verb);
   const setMaintenance = (state) => command(`maintenance ${state}`, { resource: name });
-  if (!may("administrator")) return lifecycle("resource", resource);
   const apply = { label: "Apply", intro: "In maintenance mode the failures of this resource are ignored." };
+  const toggleMaintenance = maintenance
+    ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, setMaintenance("off"))
+    : entry("Maintenance mode", "wrench", `Maintenance mode for ${name}`, setMaintenance("on"), apply);
   const then = () => location.hash === hrefOf("resource", name) && goTo("group", group);
   return [
     ...lifecycle("resource", resource),
-    { label: "Edit", icon: "edit", run: () => editResourceSettings(name, type) },
-    { label: "Deploy settings", icon: "upload", run: () => deploySettings(name, type) },
-    runsCommands(type) && { label: "Run a command", icon: "play", run: () => runCommand(name) },
-    { label: "Dependencies", icon: "network", run: () => editDependencies(name, group) },
-    { label: "Possible owners", icon: "node", run: () => editPossibleOwners(name) },
-    { label: "Policies", icon: "edit", run: () => editProperties("resource", name) },
-    maintenance
-      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, setMaintenance("off"))
-      : entry("Maintenance mode", "wrench", `Maintenance mode for ${name}`, setMaintenance("on"), apply),
+    { label: "Edit", icon: "edit", command: "resource set", run: () => editResourceSettings(name, type) },
+    { label: "Deploy settings", icon: "upload", command: "deploy set", run: () => deploySettings(name, type) },
+    runsCommands(type) && { label: "Run a command", icon: "play", command: "resource run", run: () => runCommand(name) },
+    { label: "Dependencies", icon: "network", command: "resource set-dependencies", run: () => editDependencies(name, group) },
+    { label: "Possible owners", icon: "node", command: "resource add-owner", run: () => editPossibleOwners(name) },
+    { label: "Policies", icon: "edit", command: "resource set", run: () => editProperties("resource", name) },
+    { ...toggleMaintenance, command: "resource set" }, // Unlike that of a group, it is a property.
     resource.disabled
       ? entry("Enable", "check", `Enable ${name}`, call("enable"), { intro: "It stays offline until it is started." })
       : entry("Disable", "stop", `Disable ${name}`, call("disable"), { intro: DISABLED }),
-    { label: "Move to another group", icon: "move", run: () => moveResource(name, group) },
-    { label: "Rename", icon: "edit", run: () => rename("resource", name) },
+    { label: "Move to another group", icon: "move", command: "resource move", run: () => moveResource(name, group) },
+    { label: "Rename", icon: "edit", command: "resource rename", run: () => rename("resource", name) },
     entry("Delete", "trash", `Delete ${name}`, call("delete"), { danger: true, done: `${name} was deleted`, then }),
   ];
 }

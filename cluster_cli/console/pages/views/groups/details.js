@@ -1,12 +1,12 @@
 // Pieces that the pages of a group and of a resource share.
 
-import { may } from "../../core/api.js";
+import { mayRun } from "../../core/roles.js";
 import { displayed, textOf } from "../../core/values.js";
 import { alarm, button, cardWith, facts, h, none, pageHeader, patch, propertyName } from "../../widgets/index.js";
 
 // A card with a button that opens an editor. Its accessible name is "Edit" and the title.
 export function editableCard(title, edit, ...parts) {
-  const actions = may("administrator") && button("Edit", edit, { icon: "edit", subject: title.toLowerCase() });
+  const actions = mayRun("resource set") && button("Edit", edit, { icon: "edit", subject: title.toLowerCase() });
   return cardWith({ title, actions }, ...parts);
 }
 

@@ -1,12 +1,13 @@
 // The page of one group: its state, deployments, logs, availability and settings, each in a tab.
 
-import { command, may, post, query } from "../../core/api.js";
+import { command, post, query } from "../../core/api.js";
 import { ago } from "../../core/format.js";
+import { mayRun } from "../../core/roles.js";
 import { addResource } from "../../forms/new-resource.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
 import { editPreferredOwners } from "../../forms/relations.js";
 import {
-  Tabs, action, actionBar, alarm, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment,
+  Tabs, action, actionBar, alarm, badge, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment,
   nodeLink, none, notice, pageHeader, patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
@@ -15,6 +16,7 @@ import { dataCard } from "./data.js";
 import { dependenciesCard } from "./dependencies.js";
 import { deployButton } from "./deploy.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
+import { stepsOf } from "./next-step.js";
 import { outageCard } from "./outage.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
@@ -58,17 +60,22 @@ function resourcesCard(group) {
       actionBar(each.name, resourceActions(resource, group.name), ["Edit", each.restart_pending && "Restart"]),
     ];
   };
-  const actions = may("administrator") && button("Add resource", () => addResource(group.name), { icon: "plus" });
+  const actions = mayRun("resource create") && button("Add resource", () => addResource(group.name), { icon: "plus" });
   return cardWith(
     { title: "Resources", actions, flush: true },
     table(["Resource", "State", "Depends on", ""], group.resources.map(line), { empty: "This group is empty." }),
   );
 }
 
+function placeOf({ node, down_node: down }) {
+  if (node) return nodeLink(node);
+  return down ? [nodeLink(down), " ", badge("Node down", "bad")] : none("No node");
+}
+
 function instancesCard({ name, instances }, title, revisions = []) {
   const replicated = instances.some((each) => each.role);
   const line = (each) => [
-    each.node ? nodeLink(each.node) : none("No node"),
+    placeOf(each),
     stateBadge(each.observed, each.health),
     ...(revisions.length ? [revisionOn(each.node, revisions)] : []),
     ...(replicated ? [replicationOf(each)] : []),
@@ -85,7 +92,7 @@ function drawingCard({ drawing, resources }) {
 
 function header(group, health) {
   const bar = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
-  const actions = [deployButton(), bar];
+  const actions = [deployButton(group.name), bar];
   const subtitle = group.description && h("bdi", group.description);
   return pageHeader(group.name, { parent: ["Groups", "#groups"], subtitle, badges: stateBadges(group), actions });
 }
@@ -110,7 +117,7 @@ async function configuration(name) {
 
 // Replaces the command at the end of the description of a change with a button.
 function withUndo(line, undo) {
-  if (undo?.command !== "config undo" || !may("administrator")) return line;
+  if (undo?.command !== "config undo" || !mayRun("config undo")) return line;
   const [change, { event }] = [undo.intro, undo.values];
   const options = { subject: `event ${event}`, title: "Undo one change" };
   return h("span.with-action", h("span", change), action("Undo", command("config undo", { event }), options));
@@ -145,7 +152,7 @@ function validationCard(name, state) {
     const before = situation();
     const found = await query("Insight", "validate", [name]);
     last = { situation: before, passed: found.every((each) => toneOf(each.level) === "good") };
-    return [findings(found), h("p.muted", "Validated at ", moment(Date.now()))];
+    return [findings(found, (finding) => stepsOf(finding, finding.remedy)), h("p.muted", "Validated at ", moment(Date.now()))];
   };
   const validate = () => {
     last = null;

@@ -1,7 +1,8 @@
 // The list of groups, as a table or as the placement matrix, with its search field.
 
-import { command, may } from "../../core/api.js";
+import { command } from "../../core/api.js";
 import { plural } from "../../core/format.js";
+import { mayRun } from "../../core/roles.js";
 import {
   action, actionBar, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, none, pageHeader, patch,
   table,
@@ -19,7 +20,7 @@ const STANDBY = { ready: "ready", "not allowed": "not allowed", "-": "–" };
 const openNewGroup = () => (location.hash = hrefOf("new"));
 
 export function newGroupButton() {
-  return may("administrator") && button("New group", openNewGroup, { icon: "plus", kind: "primary" });
+  return mayRun("group create") && button("New group", openNewGroup, { icon: "plus", kind: "primary" });
 }
 
 function rowActions(group, nodes) {
@@ -71,7 +72,7 @@ function listing(state, asMatrix) {
   const { health, matching } = state;
   if (!health.groups.length) {
     if (matching) return empty(`No group's name contains "${matching}".`);
-    const first = may("administrator") && button("Create the first group", openNewGroup, { icon: "plus" });
+    const first = mayRun("group create") && button("Create the first group", openNewGroup, { icon: "plus" });
     return empty("There are no groups yet. A group holds the resources of one service, which move together.", first);
   }
   const shown = `Showing ${health.groups.length} of ${plural(health.group_count, "group")}`;

@@ -1,57 +1,63 @@
-// The next step of a problem. If it ends in a command that the console offers, a button or a link replaces the command.
+// The next step of a problem or a message. A link or a button replaces each command that it declares.
+//
+// A command that only shows something leads to the page that shows it. Any other runs through its `offer`, which the
+// server derives from the command's declaration; see console/next_steps.py.
 
-import { command, may, run } from "../../core/api.js";
-import { action, button, h, link, showDialog } from "../../widgets/index.js";
+import { may } from "../../core/api.js";
+import { mayRun } from "../../core/roles.js";
+import { action, button, h, hrefOf, link } from "../../widgets/index.js";
 import { confirmDown } from "../cluster/node-actions.js";
 import { undoChange } from "../operations/undo.js";
+import { openAction } from "./package-actions.js";
 
-// The label and the role of each command that gets a button.
-const ACTIONS = {
-  "group start": ["Start", "operator"],
-  "group move": ["Move", "operator"],
-  "group clear-failures": ["Clear failures", "operator"],
-  "resource start": ["Start", "operator"],
-  "resource reload": ["Reload", "operator"],
-  "resource restart": ["Restart", "operator"],
-  "node resume": ["Resume", "operator"],
-  "node clear-failures": ["Clear failures", "operator"],
-  "node clear-quarantine": ["End quarantine", "administrator"],
-  "maintenance off": ["End maintenance mode", "operator"],
-  rebalance: ["Rebalance", "operator"],
-};
-
-// Every dialog begins with a preview, so it also stands for --dry-run.
-function actionFor(words, { "dry-run": _, ...values }) {
-  const [label, usualRole] = ACTIONS[words];
-  const role = words === "maintenance off" && values.resource ? "administrator" : usualRole;
-  const name = values.group ?? values.resource ?? values.node ?? "the cluster";
-  return action(`${label}${label.includes(" ") ? " of" : ""} ${name}`, command(words, values), { role, label });
+export function outputLink(kind, name) {
+  const href = kind === "group" ? `${hrefOf(kind, name)}&tab=logs` : hrefOf(kind, name);
+  return mayRun("resource logs") && h("a", { href }, "Output of ", h("bdi", name));
 }
 
-function explainButton(name) {
-  const load = async () => h("p.lines", (await run(command("explain", { name }))).text);
-  return button(`Explain ${name}`, () => showDialog(`Explanation of ${name}`, load));
-}
+const operationLink = ({ number }) => link("operations", number, `Operation ${number}`);
+const patchingLink = () => link("patching", "", "Patching");
+const farmsLink = () => link("load-balancing", "", "Load balancing");
 
+// The commands that have a page or a dialog of their own.
 const CONTROLS = {
-  explain: ({ name }) => explainButton(name),
+  status: () => link("overview", "", "Overview"),
   validate: ({ group }) => link("validation", group, "Validation"),
-  "events list": ({ object }) => link("history", object, "History"),
+  logs: ({ resource }) => outputLink("resource", resource),
+  "resource logs": ({ resource }) => outputLink("resource", resource),
   "resource get": ({ resource }) => link("resource", resource, `Settings of ${resource}`),
-  "resource logs": ({ resource }) => link("resource", resource, `Output of ${resource}`),
-  "config undo": ({ event }) => may("administrator") && button(`Undo change ${event}`, () => undoChange(event)),
-  "operation abandon": ({ number }) => link("operations", number, `Operation ${number}`),
-  "operation cancel": ({ number }) => link("operations", number, `Operation ${number}`),
+  "events list": ({ object }) => link("history", object, "History"),
+  "log show": () => mayRun("log show") && link("logs", "", "Logs"),
+  "nlb status": farmsLink,
+  "replica status": ({ group }) => link("group", group),
+  "patch report": patchingLink,
+  "patch wait": patchingLink,
+  "patch run": patchingLink,
+  "operation abandon": operationLink,
+  "operation cancel": operationLink,
+  "operation wait": operationLink,
+  "quorum set-witness-credential": () => link("quorum", "", "Quorum and fencing"),
+  "node replace": ({ node }) => link("node", node),
+  "config undo": ({ event }) => mayRun("config undo") && button(`Undo change ${event}`, () => undoChange(event)),
   "node confirm-down": ({ node }) =>
-    may("administrator") && button(`Confirm that ${node} is down`, confirmDown(node).run),
+    mayRun("node confirm-down") && button(`Confirm that ${node} is down`, confirmDown(node).run),
+  "nlb resume": ({ farm, node }) =>
+    action(`Resume ${node}`, { nlb: "resume", values: { farm, host: node } }, { label: "Resume" }),
 };
 
-// The command stays if the console has no equivalent of it, or if the user's role does not allow it.
-function withControl({ intro, line, command: words, values }) {
-  const control = words in ACTIONS ? actionFor(words, values) : CONTROLS[words]?.(values);
-  return [intro, " ", control || h("code", line)];
+// Returns the link or the button for a declared command; nothing if the console or the user's role cannot run it.
+export function controlOf({ command: words, values, offer }) {
+  if (Object.hasOwn(CONTROLS, words)) return CONTROLS[words](values);
+  const subject = values.group ?? values.resource ?? values.node ?? "";
+  return offer && may(offer.role) && button(offer.title, () => openAction(offer, subject, offer.title));
 }
 
-export function nextStep({ next_step: text, next_action: next }) {
-  return h("p.next-step", h("strong", "Next: "), next ? withControl(next) : text);
+// Without a control, the command stays, for somebody who may run it.
+const withControl = (step) => [step.intro, " ", controlOf(step) || h("code", step.line), " "];
+
+// The words and the controls of a next step, or its text if it declares no command.
+export function stepsOf({ next_action: last, steps = [] }, text) {
+  return last ? (steps.length ? steps : [last]).map(withControl) : text;
 }
+
+export const nextStep = (problem) => h("p.next-step", h("strong", "Next: "), stepsOf(problem, problem.next_step));

@@ -2,7 +2,7 @@
 
 import { command, may, run } from "../../core/api.js";
 import { state } from "../../core/live.js";
-import { Control, arranged } from "../../forms/controls.js";
+import { arranged, controlFor as fieldFor } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
 import {
   button, cardWith, codeBlock, confirm, dialog, dialogButtons, form, h, menu, row, show, submitButton,
@@ -10,17 +10,26 @@ import {
 
 const DESTRUCTIVE = "Destructive";
 
+// The server takes a secret as the text of a file.
+function secretFiles(control) {
+  if (control.spec.control === "entries") return control.edits().map(([name, text]) => ({ name, text }));
+  return { name: "FILE", text: control.value };
+}
+
 function typed({ spec, value }) {
   return ["flag", "choice"].includes(spec.control) ? value === "1" : value;
 }
 
 function controlFor(spec) {
   const choices = spec.kind === "node" ? state.health.nodes.map(({ name }) => [name, name]) : spec.choices;
-  return new Control({ ...spec, choices }, null, spec.label);
+  const control = fieldFor({ ...spec, choices }, null, { label: spec.label });
+  if ("initial" in spec) control.text = typeof spec.initial === "string" ? spec.initial : String(Number(spec.initial));
+  return control;
 }
 
 function callOf(action, controls) {
-  const given = controls.filter((control) => control.edited).map((control) => [control.spec.name, typed(control)]);
+  const valueOf = (control) => (control.spec.kind === "secret" ? secretFiles(control) : typed(control));
+  const given = controls.filter((control) => control.edited).map((control) => [control.spec.name, valueOf(control)]);
   return command(action.command, { ...action.values, ...Object.fromEntries(given) });
 }
 
@@ -32,9 +41,8 @@ function openQuery(title, action, controls) {
   if (!controls.length) submit();
 }
 
-function openAction(action, name) {
+export function openAction(action, name, title = `${name}: ${action.label}`) {
   const { label, help, destructive } = action;
-  const title = `${name}: ${label}`;
   const controls = action.fields.map(controlFor);
   if (!action.changes) return openQuery(title, action, controls);
   const commands = () => [callOf(action, controls)];
@@ -57,7 +65,7 @@ function section(title, actions, name) {
 }
 
 export function actionsCard(actions, name) {
-  const offered = actions.filter((action) => !action.changes || may("operator"));
+  const offered = actions.filter((action) => may(action.role));
   const titleOf = (action) => (action.destructive ? DESTRUCTIVE : action.section);
   const titles = [...new Set([...offered.map((action) => action.section), DESTRUCTIVE])];
   const sections = titles.map((title) => section(title, offered.filter((action) => titleOf(action) === title), name));

@@ -5,6 +5,7 @@ import {
   alarm, badge, cardWith, codeBlock, columns, facts, h, nodeLink, patch, stat, table,
 } from "../../widgets/index.js";
 import { inBackground } from "./details.js";
+import { controlOf } from "./next-step.js";
 import { actionsCard } from "./package-actions.js";
 
 const REFRESH_GAP_MS = 1_000;
@@ -12,12 +13,16 @@ const REFRESH_GAP_MS = 1_000;
 const isWide = ({ figures, headings }) => figures.length > 0 || headings.length > 0;
 const valueOf = ({ text, detail, tone }) => [tone ? badge(text, tone) : text, detail && h("div.muted", detail)];
 
+function hint([sentence, line, [step]]) {
+  return step?.offer ? h("p", sentence, " ", controlOf(step)) : [h("p", sentence), line && codeBlock(line)];
+}
+
 function cardParts({ title, figures, facts: pairs, headings, rows, hints }) {
   const cell = (value, at) => (headings[at] === "Node" && value.text ? nodeLink(value.text) : valueOf(value));
   const body = [
     pairs.length > 0 && facts(pairs.map(([label, value]) => [label, valueOf(value)])),
     headings.length > 0 && table(headings, rows.map((cells) => cells.map(cell))),
-    ...hints.map(([sentence, line]) => [h("p", sentence), line && codeBlock(line)]),
+    ...hints.map(hint),
   ].filter(Boolean);
   return [
     figures.length > 0 && h("div.stats", figures.map(([label, { text, ...more }]) => stat(label, text, more))),

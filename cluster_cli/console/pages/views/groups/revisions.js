@@ -2,8 +2,9 @@
 
 import { command, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
+import { mayRun } from "../../core/roles.js";
 import { setting, sortValues } from "../../widgets/impact.js";
-import { action, badge, card, cardWith, empty, h, link, moment, table } from "../../widgets/index.js";
+import { badge, button, card, cardWith, checkbox, confirm, empty, h, link, moment, table } from "../../widgets/index.js";
 import { nodesOf } from "./status.js";
 
 const TONES = { running: "info", succeeded: "good", applied: "idle", cancelled: "idle", failed: "bad" };
@@ -39,14 +40,22 @@ function originOf({ operation, at_ms: atMs, author, reason }) {
   ];
 }
 
-function rollbackButton(group, { revision, current, outcome }) {
-  if (current || !["succeeded", "applied"].includes(outcome)) return null;
-  return action("Roll back", command("deploy rollback", { group, to: revision }), {
-    role: "administrator",
-    subject: `${group} to revision ${revision}`,
-    intro: "The instances are replaced one at a time. If one fails, the current revision stays.",
+function rollBack(group, { revision, outcome }) {
+  const secrets = h("input");
+  const call = () => command("deploy rollback", { group, to: revision, "restore-secrets": secrets.checked || null });
+  const caution = outcome === "untested" ? "This revision has never run. " : "";
+  confirm(`Roll back ${group} to revision ${revision}`, call, {
+    intro: `${caution}The instances are replaced one at a time. If one fails, the current revision stays.`,
+    inputs: checkbox("Restore secrets", secrets, "Also return to the revision's secrets and certificates."),
     label: "Roll back",
   });
+}
+
+function rollbackButton(group, revision) {
+  const tookEffect = ["succeeded", "applied", "untested"].includes(revision.outcome);
+  const subject = `${group} to revision ${revision.revision}`;
+  return tookEffect && !revision.current && mayRun("deploy rollback") &&
+    button("Roll back", () => rollBack(group, revision), { subject });
 }
 
 // A group that was never deployed has none.

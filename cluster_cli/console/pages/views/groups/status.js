@@ -30,7 +30,9 @@ export const addressesOf = ({ addresses, pending_addresses: pending = [] }) =>
     ...pending.map((each) => h("span.muted", h("span.mono", each), " (pending)")),
   ]);
 
-export const byNode = (instances) => instances.toSorted((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
+const nodeOf = (instance) => instance.node || (instance.down_node ?? "");
+export const byNode = (instances) =>
+  instances.toSorted((first, second) => nodeOf(first).localeCompare(nodeOf(second), "en", { numeric: true }));
 
 export function nodesOf({ node, instances }) {
   const nodes = instances.length ? byNode(instances).map((each) => each.node).filter(Boolean) : [node].filter(Boolean);

@@ -31,7 +31,6 @@ function runButton({ name, state, running, requested }) {
     title: `Run ${name} now`,
     intro: "The task runs once, in addition to its schedule.",
     label: "Run now",
-    done: `A run of ${name} was requested`,
   });
 }
 

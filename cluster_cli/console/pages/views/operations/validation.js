@@ -18,6 +18,7 @@ import {
   pageHeader,
   stat,
 } from "../../widgets/index.js";
+import { stepsOf } from "../groups/next-step.js";
 import { eventTable } from "./events.js";
 import { Panel, fileStamp } from "./shared.js";
 
@@ -34,9 +35,11 @@ function remedyOf(text) {
 }
 
 function findingList(found) {
-  const item = ({ level, area, text, remedy }) => {
+  const item = (finding) => {
+    const { level, area, text, remedy } = finding;
+    const steps = finding.next_action && h("p", h("strong", "Remedy: "), stepsOf(finding));
     const tone = TONES[level] ?? "info";
-    const body = h("div", h("p", text), remedy && h("div.remedy", remedyOf(remedy)));
+    const body = h("div", h("p", text), remedy && h("div.remedy", steps || remedyOf(remedy)));
     return h(`li.finding.${tone}`, icon(TONE_ICONS[tone]), body, h("span.muted", capitalized(area)));
   };
   const list = (some) => h("ul.findings", some.map(item));

@@ -1,0 +1,77 @@
+// Follows a confirmed action to its result, and reports that with its cause and its next steps.
+
+import { operationEnded, resultOf } from "../core/api.js";
+import { h } from "../core/dom.js";
+import { capitalized } from "../core/format.js";
+import { controlOf, nextStep, outputLink } from "../views/groups/next-step.js";
+import { link } from "./text.js";
+import { toast } from "./toasts.js";
+
+const STILL_RUNNING = 997;
+const OUTPUTS_MAX = 3;
+
+// `first` is the first reply to the action. The options are those of confirm().
+export async function followToResult(title, first, options) {
+  const reply = await whileShown(first.following && `${title}: in progress`, {}, resultOf(first));
+  if (reply instanceof Error) return reportError(title, reply);
+  if (reply.operation) return followOperation(title, reply, options);
+  reportCommand(title, reply, options);
+  options.then?.(reply);
+}
+
+// Shows a toast until the promise has settled, and returns its value or its error.
+async function whileShown(text, parts, promise) {
+  const shown = text && toast(text, { tone: "info", ...parts });
+  const result = await promise.catch((error) => error);
+  if (shown) shown.remove();
+  return result;
+}
+
+// Without a code, the console has lost its connection to the node or to the service, and the action may have succeeded.
+function reportError(title, { code, message }) {
+  const isUnknown = !code || ["outcome-unknown", "session-ended"].includes(code);
+  const controls = isUnknown ? [link("history", "", "History")] : [];
+  toast(`${title}: ${isUnknown ? "result unknown" : "failed"}`, { tone: isUnknown ? "warn" : "bad", notes: [message], controls });
+}
+
+function causeOf(problem) {
+  const { summary, cause, error, output, next_step: step } = problem;
+  return h(
+    "div",
+    h("p", h("bdi", summary), ": ", error || cause),
+    output && h("p", "Output: ", h("code", output)),
+    step && nextStep(problem),
+  );
+}
+
+function reportCommand(title, { status, problem, notes, next = [], causes = [] }, { done }) {
+  const controls = next.map(controlOf);
+  if (!problem) return toast(done ?? `${title}: done`, { notes, controls });
+  if (status === STILL_RUNNING) return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
+  // The failure of a resource has the same words as the command's message, and also its next step as buttons.
+  const explained = causes.some((cause) => cause.error);
+  toast(`${title}: failed`, { tone: "bad", notes: [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes], controls });
+}
+
+// An operation continues in the cluster, also if this node restarts, and the pages show its progress.
+async function followOperation(title, reply, { done, then }) {
+  const { operation: number, notes } = reply;
+  const details = () => link("operations", number, `Operation ${number}`);
+  const started = `${title}: started as operation ${number}`;
+  const operation = await whileShown(started, { notes, controls: [details()] }, operationEnded(number));
+  if (operation instanceof Error) return reportError(title, { message: operation.message });
+  if (operation.status !== "succeeded") {
+    const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => outputLink("group", group));
+    return toast(`${title}: ${operation.status.replace("-", " ")}`, {
+      tone: operation.cancelled_by ? "warn" : "bad",
+      notes: [operation.error?.message, operation.left_behind].filter(Boolean),
+      controls: [details(), !operation.cancelled_by && outputs],
+    });
+  }
+  const { summary, untested = [] } = operation.result ?? {};
+  const notRun = operation.groups.filter((group) => untested.includes(group));
+  const remarks = [...(summary ? [capitalized(summary)] : []), ...notes];
+  if (notRun.length) toast(`${title}: stored, but not run`, { tone: "warn", notes: remarks, controls: notRun.map((group) => link("group", group)) });
+  else toast(done ?? `${title}: done`, { notes: remarks });
+  then?.(reply);
+}
