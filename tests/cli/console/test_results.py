@@ -74,7 +74,7 @@ def test_a_drain_fails_if_a_group_fails_on_its_next_node(console, page):
     console.access.failing.add("APP Program")
     release(console)
 
-    expect_text(page, re.compile("Drain NODE1: failed.*APP Program.*NODE2.*it was told to fail", re.DOTALL), FAILED)
+    expect_text(page, re.compile("Drain NODE1: failed.*APP Program failed on NODE[23].*it was told to fail", re.DOTALL), FAILED)
 
 
 @pytest.mark.parametrize("limit", ["FOLLOW_S", "WAITING_MAX"])

@@ -30,8 +30,8 @@ async function whileShown(text, parts, promise) {
 // Without a code, the console has lost its connection to the node or to the service, and the action may have succeeded.
 function reportError(title, { code, message }) {
   const isUnknown = !code || ["outcome-unknown", "session-ended"].includes(code);
-  const controls = isUnknown ? [link("history", "", "History")] : [];
-  toast(`${title}: ${isUnknown ? "result unknown" : "failed"}`, { tone: isUnknown ? "warn" : "bad", notes: [message], controls });
+  if (!isUnknown) return toast(`${title}: failed`, { tone: "bad", notes: [message] });
+  toast(`${title}: result unknown`, { tone: "warn", notes: [message], controls: [link("history", "", "History")] });
 }
 
 function causeOf(problem) {
@@ -44,13 +44,24 @@ function causeOf(problem) {
   );
 }
 
-function reportCommand(title, { status, problem, notes, next = [], causes = [] }, { done }) {
+// `data` is the row of an operation, if the action was one. A deployment succeeds even if nothing has run its values.
+function reportSuccess(title, done, data, { notes, controls = [] }) {
+  const notRun = data?.result?.untested?.filter((name) => data.groups.includes(name)) ?? [];
+  if (!notRun.length) return toast(done ?? `${title}: done`, { notes, controls });
+  const links = notRun.map((group) => link("group", group));
+  toast(`${title}: stored, but not run`, { tone: "warn", notes, controls: links });
+}
+
+function reportCommand(title, { data, status, problem, notes, next = [], causes = [] }, { done }) {
   const controls = next.map(controlOf);
-  if (!problem) return toast(done ?? `${title}: done`, { notes, controls });
-  if (status === STILL_RUNNING) return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
-  // The failure of a resource has the same words as the command's message, and also its next step as buttons.
-  const explained = causes.some((cause) => cause.error);
-  toast(`${title}: failed`, { tone: "bad", notes: [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes], controls });
+  if (!problem) return reportSuccess(title, done, data, { notes, controls });
+  if (status === STILL_RUNNING) {
+    return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
+  }
+  // A cause that repeats the command's message replaces it, because it has its next step as buttons.
+  const explained = causes.some((cause) => cause.error && problem.includes(cause.error));
+  const lines = [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes];
+  toast(`${title}: failed`, { tone: "bad", notes: lines, controls });
 }
 
 // An operation continues in the cluster, also if this node restarts, and the pages show its progress.
@@ -68,10 +79,7 @@ async function followOperation(title, reply, { done, then }) {
       controls: [details(), !operation.cancelled_by && outputs],
     });
   }
-  const { summary, untested = [] } = operation.result ?? {};
-  const notRun = operation.groups.filter((group) => untested.includes(group));
-  const remarks = [...(summary ? [capitalized(summary)] : []), ...notes];
-  if (notRun.length) toast(`${title}: stored, but not run`, { tone: "warn", notes: remarks, controls: notRun.map((group) => link("group", group)) });
-  else toast(done ?? `${title}: done`, { notes: remarks });
+  const summary = operation.result?.summary;
+  reportSuccess(title, done, operation, { notes: [...(summary ? [capitalized(summary)] : []), ...notes] });
   then?.(reply);
 }

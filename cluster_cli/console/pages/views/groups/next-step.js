@@ -3,9 +3,9 @@
 // A command that only shows something leads to the page that shows it. Any other runs through its `offer`, which the
 // server derives from the command's declaration; see console/next_steps.py.
 
-import { may } from "../../core/api.js";
+import { command, may, run } from "../../core/api.js";
 import { mayRun } from "../../core/roles.js";
-import { action, button, h, hrefOf, link } from "../../widgets/index.js";
+import { action, button, h, hrefOf, link, showDialog } from "../../widgets/index.js";
 import { confirmDown } from "../cluster/node-actions.js";
 import { undoChange } from "../operations/undo.js";
 import { openAction } from "./package-actions.js";
@@ -15,12 +15,18 @@ export function outputLink(kind, name) {
   return mayRun("resource logs") && h("a", { href }, "Output of ", h("bdi", name));
 }
 
+function explainButton({ name }) {
+  const load = async () => h("p.lines", (await run(command("explain", { name }))).text);
+  return button(`Explain ${name}`, () => showDialog(`Explanation of ${name}`, load));
+}
+
 const operationLink = ({ number }) => link("operations", number, `Operation ${number}`);
 const patchingLink = () => link("patching", "", "Patching");
 const farmsLink = () => link("load-balancing", "", "Load balancing");
 
 // The commands that have a page or a dialog of their own.
 const CONTROLS = {
+  explain: explainButton,
   status: () => link("overview", "", "Overview"),
   validate: ({ group }) => link("validation", group, "Validation"),
   logs: ({ resource }) => outputLink("resource", resource),
