@@ -6,7 +6,7 @@ applied the change can therefore be queried, at any time and any number of times
 | operation | done when | failed when |
 |---|---|---|
 | group online, group move | all wanted resources are online on the intended node | it has failed or is blocked |
-| group settle | its new programs without checks have kept running | one is in a crash loop |
+| group settle | its programs without checks have kept running | one is in a crash loop |
 | group offline | all resources are offline | |
 | resource online, resource offline | the resource is in that state | it has failed |
 | resource reload | its instances have written their changed files | one could not |
@@ -70,6 +70,8 @@ from clussvc.state.resources.dependency import graph_of, providers_closure
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import MoveGroup
 
+FIRST_MOMENT_MS = 1_000
+"""How long a program without checks is watched after every start."""
 FAILURE_STANDS_MS = 1_500
 FIRST_RUN_MS = 1_500
 """How long a new program without checks must run for its start to count. After a failure it is watched for longer."""
@@ -164,19 +166,21 @@ def _of_settling(config: Config, group: Group, now_ms: int) -> Progress:
             why = _report(config, program, last.detail, f"{program.name} does not keep running.", last.node)
             return Progress(stage=Stage.FAILED, why=why)
     if new := [program.name for program in programs if _is_watched(config, program, now_ms)]:
-        why = f"{new[0]} has no ReadinessCheck, so it must keep running for a moment."
-        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{', '.join(new)} to keep running")
+        reason = f"{new[0]} has no ReadinessCheck, so it must keep running for a moment."
+        return Progress(stage=Stage.PENDING, why=reason, waits_for=f"{', '.join(new)} to keep running")
     return Progress(stage=Stage.DONE, why=f"The programs of group '{group.name}' keep running.")
 
 
 def _is_watched(config: Config, program: Resource, now_ms: int) -> bool:
-    """Return whether it is too early to tell that a program keeps running with its present values."""
-    if not program.unproven or program.restart_pending:
-        return False
-    if program.failures:
+    """Return whether it is too early to tell that a program keeps running. Even a proven one may exit at once."""
+    is_new = bool(program.unproven) and not program.restart_pending
+    if is_new and program.failures:
         return True
     if program.state is ResourceState.ONLINE:
-        return abs(now_ms - program.since_ms) < FIRST_RUN_MS  # The time may be that of another node's clock.
+        running_ms = abs(now_ms - program.since_ms)  # The time may be that of another node's clock.
+        return running_ms < (FIRST_RUN_MS if is_new else FIRST_MOMENT_MS)
+    if not is_new:
+        return program.state is ResourceState.ONLINE_PENDING
     group = config.groups[program.group]
     return group.instance_of is None or group.owned is not None  # An instance may have no node to run on.
 

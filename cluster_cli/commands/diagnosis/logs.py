@@ -64,7 +64,7 @@ _NODE: Final = together(
 _SELECTION: Final = together(option("--since", SECONDS, "Only this far back.", "age_s"), _NODE)
 
 
-@query("log show")
+@query("log show", needs=api.insight.log)
 @argument("name", Word("object"), required=False)
 @option("--since", _Start("time"), "From this time on: '2026-12-31 23:59' (UTC), or an age such as 2h.", "since_ms")
 @option("--until", TIME, "Up to this time.", "until_ms")

@@ -6,6 +6,7 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from clussvc import api
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.declaration import DECLARED, IGNORED, argument, change, option, query
 from clussvc.plugin.commands.kinds import GROUP, Anything, Choice
@@ -59,7 +60,7 @@ def declare_backup_commands(
         require_backups(database)
         return take_backup(session, database, kind or "incr")
 
-    @query(f"{word} backups")
+    @query(f"{word} backups", needs=api.resource.start_job)
     @argument("group", GROUP)
     @repository_options
     def backups(session: Session, group: str, **given: Any) -> Screen:

@@ -68,7 +68,7 @@ def _given(options: Mapping[str, str | None]) -> dict[str, str]:
     return {f"Patch{name.title().replace('_', '')}": text for name, text in options.items() if text is not None}
 
 
-@change("patch run")
+@change("patch run", needs=api.patch.run)
 @_NODES
 @_SETTINGS
 def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen:
@@ -82,7 +82,7 @@ def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen
     return _start(session, api.patch.run_with(settings, names) if settings else api.patch.run(names))
 
 
-@change("patch continue")
+@change("patch continue", needs=api.patch.run)
 @argument("number", Number("operation", 1), required=False)
 @_NODES
 @_SETTINGS
@@ -99,7 +99,7 @@ def continue_(session: Session, number: int | None, nodes: Sequence[str], **opti
     return _start(session, api.patch.run(names, continues=left["operation"]))
 
 
-@change("patch cancel", local=True)
+@change("patch cancel", local=True, needs=api.operation.cancel)
 def cancel(session: Session) -> Screen:
     """Stop the running patch run, and wait for its end.
 
