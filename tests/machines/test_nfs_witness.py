@@ -49,6 +49,8 @@ def share(pair, tmp_path):
             machine.check(f"modprobe nfsv4 && mount -t nfs4 -o X-mount.mkdir {HOST}:/witness {MOUNT_POINT}")
         yield tmp_path / "share"
     finally:
+        for machine in pair.machines:
+            machine.crash()  # Without its server, the mount would block them.
         server.kill()
         server.wait()
 
@@ -73,4 +75,4 @@ def test_a_witness_on_an_nfs_share_is_set_in_the_console_and_breaks_a_tie(pair, 
         wait_for(lambda: [node["state"] for node in query(first, "node") or ()] == ["Up", "Down"], "NODE2 is down")
         assert set(share.rglob("*")) - before, "the share has the decision of the tie"
         open_page(page, "Nodes")
-        expect_text(page, "Down", "main .table tr:has-text('NODE2')")
+        expect_text(page, "Down", "main .table tr:has-text('NODE2'):has(.badge:text('Down'))")
