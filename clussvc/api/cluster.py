@@ -184,7 +184,7 @@ def any_node_may_fail() -> Tolerance:
 def any_may_fail(kind: str, check_now: bool = True) -> Tolerance:
     """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``.
 
-    A caller that polls should turn off ``check_now``, so that the nodes' last readiness reports are used.
+    A caller that polls should turn off ``check_now``, so that the nodes' last preflight results are used.
     """
 
 
@@ -203,7 +203,7 @@ def next_status(index: int, holds_quorum: bool) -> ClusterRow:
 
 @OBJECT.query()
 def overview(lines: int = 200, unless: int = -1) -> ClusterPage:
-    """Return the overview: the answering node and its quorum, the owner of each group, and whether any one node can
+    """Return the overview: the contacted node and its quorum, the owner of each group, and whether any one node can
     fail. ``page`` is None while the log index equals ``unless`` and the node is a member, for cheap polling.
     """
 

@@ -27,7 +27,7 @@ def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) ->
 def newest(limit: int, only: Selection = EVERYTHING, other_nodes: bool = False) -> Events:
     """Return the newest events, oldest first, and the cursor to continue from. ``undoes`` of an event is the change
     that it undid, and ``undone_by`` is the event that has undone its change; both are 0 if there is none. With
-    ``other_nodes``, the events that the answering node lacks are fetched from the other nodes.
+    ``other_nodes``, the events that the contacted node lacks are fetched from the other nodes.
 
     Here and in ``poll``, ``missing`` and ``notes`` name the searched periods that this node lacks, if there are any.
     """

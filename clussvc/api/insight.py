@@ -119,7 +119,7 @@ def log(
     newest: bool = False,
     cursor: str = "",
 ) -> LogPage:
-    """Return redacted ``lines`` of a node's service log, oldest first, or why the node is ``silent``.
+    """Return redacted ``lines`` of a node's service log, oldest first, or in ``silent`` why it did not answer.
 
     The node returns only the lines about the group or resource ``name`` that have at least that ``level`` and contain
     every word of ``text``, in any case. While there are ``more``, repeat the request with the answer's ``cursor``; a

@@ -43,7 +43,7 @@ def judge(name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
 def control(name: str, command: str, host: str, ports: str) -> None:
     """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts.
 
-    Without quorum, only the host of the answering node takes the command, and the log gets it later.
+    Without quorum, only the host of the contacted node takes the command, and the log gets it later.
     """
 
 

@@ -34,7 +34,7 @@ def capacity(name: str | None = None) -> list[CapacityRow]:
 
 @OBJECT.query()
 def samples(name: str | None = None) -> list[NodeSamples]:
-    """Return the last hour of measurements of one node or of all, or why a node is ``silent``.
+    """Return the last hour of measurements of one node or of all, or in ``silent`` why a node did not answer.
 
     ``usage_percent``, ``round_trip_ms`` and ``lag_bytes`` each map a series to its values at the times ``at_ms``.
     """

@@ -1,4 +1,4 @@
-"""Timeouts for other nodes and for the replicated log, derived from the pause that the timing profile tolerates.
+"""Timeouts for other nodes and for the replicated log, derived from the stall that the timing profile tolerates.
 
 Each is the time that its step may take on a busy machine, plus that pause. A machine that stalls without losing its
 lease therefore only delays the step. Use one of these, and no constant, wherever a timeout would make something fail.
@@ -22,7 +22,7 @@ class Waits(NamedTuple):  # Every command imports this, and a dataclass would sl
     """Timeouts that outlast every stall of a node that the timing profile tolerates."""
 
     pause_ms: int = 0
-    """The longest pause of a machine that does not cost its lease."""
+    """The longest stall of a machine that does not cost its lease."""
     heartbeat_ms: int = 0
     """The interval of heartbeats."""
 

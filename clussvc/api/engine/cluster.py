@@ -89,7 +89,7 @@ class Cluster:
         return self._connection.call(query)
 
     def sleep(self, seconds: float) -> None:
-        """Pause briefly."""
+        """Wait briefly."""
         self._connection.sleep(seconds)
 
     def waits(self) -> Waits:

@@ -103,7 +103,7 @@ class Run(Cluster):
         return self._driver.job_only_reads(name)
 
     def sleep(self, seconds: float) -> None:
-        """Pause briefly."""
+        """Wait briefly."""
         self.current()
         super().sleep(seconds)
 

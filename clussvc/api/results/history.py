@@ -60,7 +60,7 @@ class EventRow(WithFacts):
 
 
 class Coverage(TypedDict):
-    """The searched periods that the answering node lacks, and a note about them. Both are absent if there are none."""
+    """The searched periods that the contacted node lacks, and a note about them. Both are absent if there are none."""
 
     missing: NotRequired[list[Encoded[MissingPeriod]]]
     notes: NotRequired[list[str]]

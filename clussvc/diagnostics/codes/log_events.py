@@ -94,7 +94,7 @@ ALL: Final = {
     "quorum.trouble": "The node cannot use the quorum disk or its log. The field code has the error.",
     "quorum.type quorum.type_stuck": "A plug-in's quorum type has logged a line, or its process cannot be killed.",
     "quorum.well": "The node can use the quorum disk again.",
-    "rehearsal.failed": "The node could not run its readiness checks, or a deployment's prepare step. It tries again.",
+    "rehearsal.failed": "The node could not run its preflight checks, or a deployment's prepare step. It tries again.",
     "resource.second-copy": "A resource also runs on this node, outside the cluster. Stop that copy.",
     "service.converted": "The stored data of an earlier release were converted.",
     "service.dies": (

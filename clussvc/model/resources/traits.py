@@ -14,7 +14,7 @@ address that one node has at a time is such a provider without ``stands_for``.
 """
 DISK_KIND: Final = "Physical Disk"
 """What a resource requests to get any provider with a ``MountPoint``, whatever its type. Such a provider is also
-treated as a disk in readiness checks and metrics.
+treated as a disk in preflight checks and metrics.
 """
 
 Unit = Literal["", "ms", "s", "min", "h", "d", "B", "KiB", "MiB", "GiB", "TiB"]

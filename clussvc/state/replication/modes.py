@@ -32,7 +32,7 @@ REPLICA_TIMEOUT: Final = PropertyInfo(
     kind="D",
     maximum=600_000,
     doc="Milliseconds that commits wait for a connected replica that acknowledges nothing. Unset or 0: 450 ms more than"
-    " the pause that the timing profile tolerates, and at least 700 ms.",
+    " the stall that the timing profile tolerates, and at least 700 ms.",
     unit="ms",
     reloadable=True,
     level=5,

@@ -48,7 +48,7 @@ _PUBLIC_MEMBERS = {
     "ReplicationTls": "VERIFIED UNVERIFIED OPTIONAL OFF UNKNOWN",
     "ResourceProblem": "code summary cause remedy failed resource whole_group stops_replication",
     "Role": "READ_ONLY OPERATOR ADMINISTRATOR",
-    "Run": "state call sleep save change change_many progress set_result",
+    "Run": "state call sleep save change change_many progress skip set_result",
     "ServerCertificate": "chain key authorities install server_context client_context is_valid_for",
     "Session": "call change whatif cluster paint",
     "Start": "",

@@ -1,4 +1,4 @@
-"""The results of readiness checks on which the cluster acts. A start can fail with the same facts."""
+"""The results of preflight checks on which the cluster acts. A start can fail with the same facts."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ class Lacking(Fact, code="prerequisite-missing"):
 
 
 class OwnProblem(Fact, code="own-problem"):
-    """The readiness check of a script or a plug-in has found a problem, and describes it in its own words."""
+    """The preflight check of a script or a plug-in has found a problem, and describes it in its own words."""
 
     problem: Text
 
@@ -105,7 +105,7 @@ def with_remedy(problem: str, remedy: str) -> str:
 
 
 class Problems(Fact, code="readiness-problems"):
-    """A readiness check has found several problems."""
+    """A preflight check has found several problems."""
 
     problems: tuple[Text, ...]
 
@@ -114,12 +114,12 @@ class Problems(Fact, code="readiness-problems"):
 
 
 def all_of(problems: Sequence[str]) -> str:
-    """Return one text for the problems of a readiness check."""
+    """Return one text for the problems of a preflight check."""
     return problems[0] if len(problems) == 1 else Problems(problems=tuple(problems))
 
 
 class NodeNotReady(Fact, code="not-ready-for-resource"):
-    """A node fails the readiness check of a resource."""
+    """A node fails the preflight check of a resource."""
 
     node: str
     resource: str

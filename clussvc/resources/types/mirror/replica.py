@@ -79,7 +79,7 @@ class MirrorReplica(ResourceType):
                 minimum=1,
                 maximum=drbd.TIMEOUT_S_MAX,
                 doc="Seconds without an answer on the replication link until the owner continues alone. Unless it is"
-                " set, it grows to outlast the pause that the timing profile tolerates.",
+                " set, it grows to outlast the stall that the timing profile tolerates.",
                 unit="s",
             ),
             PropertyInfo(
