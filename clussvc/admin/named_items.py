@@ -96,7 +96,7 @@ def _with_stored_secrets(item: str, stored: str | None) -> str:
     if len(shown_lines) == len(stored_lines):  # Otherwise a secret has several lines.
         for shown, original in zip(shown_lines, stored_lines, strict=True):
             originals.setdefault(shown, set()).add(original)
-    lines = []
+    lines: list[str] = []
     for line in item.split("\n"):
         meant = originals.get(line, set()) if MASK in line else {line}
         if len(meant) != 1:

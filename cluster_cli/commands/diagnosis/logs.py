@@ -57,11 +57,9 @@ class _Start(Time):
         return start_of(int(text)) if text.strip().isdecimal() else super().convert(text)
 
 
-_NODE: Final = together(
-    option("--node", NODE, "Only this node's log."),
-    flag("--local-time", "Use this machine's time zone instead of UTC."),
-)
-_SELECTION: Final = together(option("--since", SECONDS, "Only this far back.", "age_s"), _NODE)
+_NODE: Final = option("--node", NODE, "Only this node's log.")
+_LOCAL_TIME: Final = flag("--local-time", "Use this machine's time zone instead of UTC.")
+_SELECTION: Final = together(option("--since", SECONDS, "Only this far back.", "age_s"), _NODE, _LOCAL_TIME)
 
 
 @query("log show", needs=api.insight.log)
@@ -71,6 +69,7 @@ _SELECTION: Final = together(option("--since", SECONDS, "Only this far back.", "
 @common.SEARCH
 @option("--level", Choice(*LEVEL_NUMBERS), "Only lines of at least this level.")
 @_NODE
+@_LOCAL_TIME
 def show(
     session: Session,
     name: str | None,

@@ -25,7 +25,8 @@ def member_names(config: Config, name: str) -> tuple[str, ...]:
 def matching_groups(config: Config, name: str) -> list[Group]:
     """Return the groups and instances whose outages match."""
     resource = config.resource_named(name)
-    named = filter(None, (config.group_named(name), resource and config.groups[resource.group]))
+    holder = None if resource is None else config.groups[resource.group]
+    named = filter(None, (config.group_named(name), holder))
     groups = {member.id: member for group in named for member in (group, *config.instances_of(group.id))}
     return [*groups.values()]
 
