@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
-from clussvc.diagnostics.rules.single_host import single_host_notes
+from clussvc.diagnostics.rules.farms.single_host import single_host_notes
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError

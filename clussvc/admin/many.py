@@ -13,8 +13,8 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.paths.lost_disks import lost_disk_refusal
+from clussvc.admin.checks.properties.change_effects import problem_notes
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.rights.sharing import sharing_refusal
 from clussvc.admin.checks.rights.violations import violation_refusal

@@ -14,8 +14,9 @@ from clussvc.admin.client import connect
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.console import commands, details, event_list, fields, log_search, next_steps, nlb_control, roles
+from cluster_cli.console import commands, details, event_list, log_search, next_steps, nlb_control, roles
 from cluster_cli.console.following import Following
+from cluster_cli.console.forms import fields
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
 

@@ -26,7 +26,7 @@ from clussvc.plugin.commands.session import UsageError
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.catalogue import commands_of, run_command
 from cluster_cli.console.confinement import only_in_a_terminal
-from cluster_cli.console.labels import label_of
+from cluster_cli.console.forms.labels import label_of
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
 from cluster_cli.inputs.local_files import for_remote_user

@@ -21,8 +21,8 @@ from clussvc.plugin.commands.cards import Card, Cell
 from clussvc.plugin.commands.session import CommandFailed
 from clussvc.plugin.replica_admin import requests as replica_requests
 from clussvc.resources.manifests import PACKAGES
-from cluster_cli.console.action_forms import forms_of
 from cluster_cli.console.confinement import confined
+from cluster_cli.console.forms.action_forms import forms_of
 from cluster_cli.console.next_steps import suggested_in
 from cluster_cli.console.session import PageSession
 

@@ -17,8 +17,8 @@ from clussvc.plugin.commands.declaration import Command
 from clussvc.plugin.commands.session import FAILURES
 from cluster_cli.commands import SUBJECTS
 from cluster_cli.commands.catalogue import commands_of
-from cluster_cli.console.action_forms import form_for
 from cluster_cli.console.calls import key_of
+from cluster_cli.console.forms.action_forms import form_for
 from cluster_cli.console.session import PageSession
 
 CAUSES_MAX: Final = 3

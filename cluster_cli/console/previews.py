@@ -14,7 +14,7 @@ from clussvc.model.properties.settings import find_setting
 from clussvc.model.security.mask import MASK
 from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
-from cluster_cli.console.fields import Field, common_field, private_field, setting_field
+from cluster_cli.console.forms.fields import Field, common_field, private_field, setting_field
 from cluster_cli.console.session import PageSession
 
 PRIVATE: Final = "Parameters/"

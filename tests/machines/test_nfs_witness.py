@@ -75,4 +75,4 @@ def test_a_witness_on_an_nfs_share_is_set_in_the_console_and_breaks_a_tie(pair, 
         wait_for(lambda: [node["state"] for node in query(first, "node") or ()] == ["Up", "Down"], "NODE2 is down")
         assert set(share.rglob("*")) - before, "the share has the decision of the tie"
         open_page(page, "Nodes")
-        expect_text(page, "Down", "main .table tr:has-text('NODE2'):has(.badge:text('Down'))")
+        expect_text(page, "Down", f"main .table tr:has-text('{second.address}')")

@@ -14,15 +14,15 @@ from typing import Any, ClassVar, Final, Self, cast
 from clussvc import api
 from clussvc.admin import guard
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.locks import deployment_refusal, lock_notes, locked_name_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.paths.mount_notes import mount_notes
 from clussvc.admin.checks.probes import start_refusal
+from clussvc.admin.checks.properties.change_effects import problem_notes
+from clussvc.admin.checks.properties.type_values import type_refusal, with_changed_values
 from clussvc.admin.checks.renames import rename_refusal
 from clussvc.admin.checks.tasks import parallel_task_refusal, running_task_notes
-from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.handlers.support.authorization import access_refusal, expiry_refusal
 from clussvc.admin.handlers.support.request_ids import bind_request

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks.type_values import initial_properties
+from clussvc.admin.checks.properties.type_values import initial_properties
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.document.desired_states import with_inherited_states

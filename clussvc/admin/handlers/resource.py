@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.checks import deploy_tokens
-from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import move_to_newest_files, path_refusal
 from clussvc.admin.checks.forced_promotion import promotion_risks
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
@@ -24,8 +23,9 @@ from clussvc.admin.checks.promotion import (
     force_update,
     with_best_placement,
 )
+from clussvc.admin.checks.properties.change_effects import reload_refusal
+from clussvc.admin.checks.properties.type_values import with_initial_values
 from clussvc.admin.checks.stop_failures import refuse_if_stop_failed
-from clussvc.admin.checks.type_values import with_initial_values
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, raise_if_refused
 from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support import jobs, resource_logs

@@ -7,7 +7,6 @@ from typing import Final
 from clussvc.diagnostics.data.problems import local_data_problems
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules import (
-    autonomy_problems,
     client_networks,
     constraint_problems,
     disk_problems,
@@ -17,7 +16,6 @@ from clussvc.diagnostics.rules import (
     lease_problems,
     link_problems,
     listener_problems,
-    load_balancing,
     monitor_problems,
     node_problems,
     operation_problems,
@@ -28,6 +26,7 @@ from clussvc.diagnostics.rules import (
 from clussvc.diagnostics.rules import patching as patching
 from clussvc.diagnostics.rules.databases import replication
 from clussvc.diagnostics.rules.databases.restore_tests import unproven_backups
+from clussvc.diagnostics.rules.farms import autonomy_problems, load_balancing
 from clussvc.diagnostics.rules.serving import with_serving_problems
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.diagnostics.rules.autonomy_problems import held_failures, own_stopped_host
-from clussvc.diagnostics.rules.single_host import single_host_problem, single_host_sentence
+from clussvc.diagnostics.rules.farms.autonomy_problems import held_failures, own_stopped_host
+from clussvc.diagnostics.rules.farms.single_host import single_host_problem, single_host_sentence
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.diagnostics.validate.rows import declared_steps

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.rules.load_balancing import problems_of_farm
+from clussvc.diagnostics.rules.farms.load_balancing import problems_of_farm
 from clussvc.diagnostics.snapshot import Answers, about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.diagnostics.status.nlb_health import RUNNING, silent_host

@@ -13,7 +13,7 @@ from cluster_cli.console import api as console_api
 from cluster_cli.console import event_list
 from cluster_cli.inputs import event_search
 from tests.cli.fake_console import fake_console
-from tests.cli.logged_nodes import HOUR_MS, LoggedNodes
+from tests.cli.logs.logged_nodes import HOUR_MS, LoggedNodes
 from tests.lab import browser
 from tests.lab.browser import expect_text, open_page, press
 

@@ -5,8 +5,8 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands.actions import Action
 from clussvc.resources.manifests import BUILT_IN, PACKAGES
-from cluster_cli.console import action_forms
-from cluster_cli.console.action_forms import forms_of
+from cluster_cli.console.forms import action_forms
+from cluster_cli.console.forms.action_forms import forms_of
 
 
 def offered_commands():

@@ -11,9 +11,9 @@ from clussvc.model.properties.settings import SETTINGS
 from clussvc.plugin.commands.templates import Templates
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.manifests import BUILT_IN, PACKAGES
-from cluster_cli.console import fields
-from cluster_cli.console.action_forms import forms_of
-from cluster_cli.console.labels import label_of
+from cluster_cli.console.forms import fields
+from cluster_cli.console.forms.action_forms import forms_of
+from cluster_cli.console.forms.labels import label_of
 
 TYPES = [
     {"name": info.name, "private": [dto.private_info_of(info, known) for known in info.private]}

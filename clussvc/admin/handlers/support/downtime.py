@@ -47,7 +47,7 @@ class DowntimeReports:
     def _with_own_outage(self, query: OutageQuery) -> OutageTable:
         return with_own_outage(self._read(query), self._access.config(), self._access.view(), self._now_ms)
 
-    def timeline(self, since_ms: int, until_ms: int, subjects: tuple[str, ...]) -> list[TimelineRow]:
+    def timeline(self, since_ms: int, until_ms: int = 0, subjects: tuple[str, ...] = ()) -> list[TimelineRow]:
         """Return the downtimes of these subjects, or of all, in a period. An end of 0 means none."""
         table = self._with_own_outage(OutageQuery(subjects=subjects, since_ms=since_ms, until_ms=until_ms))
         rows = (row for row in table.rows if not subjects or row.outage.subject in subjects)

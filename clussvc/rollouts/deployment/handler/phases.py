@@ -9,10 +9,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.checks.property_mistakes import mistake_notes
+from clussvc.admin.checks.properties.property_mistakes import mistake_notes
+from clussvc.admin.checks.properties.type_values import verdict_notes
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.rights.sharing import sharing_refusal
-from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.draft import without_generated
 from clussvc.admin.document.notes import document_notes

@@ -1,4 +1,4 @@
-// Form controls, generated from the field descriptions of console/fields.py.
+// Form controls, generated from the field descriptions of console/forms/fields.py.
 
 import { capitalized } from "../core/format.js";
 import { MASK, displayed, entriesOf, fieldText, textOf } from "../core/values.js";

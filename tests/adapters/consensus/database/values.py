@@ -15,7 +15,7 @@ from clussvc.model.objects.credentials import JoinToken
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import FailoverRequest, Group, Move
 from clussvc.model.objects.networks import Interface, Network
-from clussvc.model.objects.nodes import Node, UnmetDuty
+from clussvc.model.objects.nodes import ListenerFault, Node, UnmetDuty
 from clussvc.model.objects.resources import Checkpoint, ReloadFailure, Resource
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -91,6 +91,7 @@ _BY_TYPE["tuple[NodeFailure, ...]"] = st.lists(every_field(NodeFailure), max_siz
 _BY_TYPE["tuple[Interruption, ...]"] = st.lists(every_field(Interruption), max_size=2).map(tuple)
 _BY_TYPE["tuple[Revision, ...]"] = st.lists(every_field(Revision, author=every_field(Author)), max_size=2).map(tuple)
 _BY_TYPE["tuple[DrainedHost, ...]"] = st.lists(every_field(DrainedHost), max_size=2).map(tuple)
+_BY_TYPE["tuple[ListenerFault, ...]"] = st.lists(every_field(ListenerFault), max_size=2).map(tuple)
 _BY_TYPE["tuple[UnmetDuty, ...]"] = st.lists(every_field(UnmetDuty), max_size=2).map(tuple)
 _BY_TYPE["RolloutMark | None"] = st.none() | every_field(RolloutMark)
 _BY_TYPE["WalHistory | None"] = st.none() | st.builds(

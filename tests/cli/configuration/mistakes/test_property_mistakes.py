@@ -63,7 +63,12 @@ def test_mistakes_are_refused_and_change_nothing(run, access):
 
 def test_correct_values_and_custom_properties_are_accepted_silently(run):
     for words in (
-        ("/priv", "NotifyEvents=error,node.*,1641", "NotifyMail=Ops <ops@example.com>; root", "EventLog=none"),
+        (
+            "/priv",
+            "NotifyEvents=error,node.*,1641",
+            "NotifyMail=Ops <ops@example.com>; a@localhost",
+            "EventLog=none",
+        ),
         ("/priv", "NotifyWebhook=https://u:p@[::1]:8443/a?b=c", "NotifyMailServer=relay:587", "MetricsPort=0"),
         ("/priv", "CostCentre=17", "Owner=ops", "NotifyMail="),
         ("node", "NODE1", "/priv", "Site=North", "Size=large", "Rack=7"),

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.type_values import _quoting_hint
+from clussvc.admin.checks.properties.type_values import _quoting_hint
 from clussvc.resources.catalogue import built_in_type
 from tests.unit.groups.samples import cluster, group, resource
 from tests.unit.state.hooks.samples import findings, refusals, verdicts

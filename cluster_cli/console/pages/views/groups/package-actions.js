@@ -1,4 +1,4 @@
-// The card with the actions of packages, grouped by task, from the data of console/action_forms.py.
+// The card with the actions of packages, grouped by task, from the data of console/forms/action_forms.py.
 
 import { command, may, run } from "../../core/api.js";
 import { state } from "../../core/live.js";

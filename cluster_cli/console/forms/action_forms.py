@@ -14,8 +14,8 @@ from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter
 from clussvc.plugin.commands.kinds import Amount, LocalFile, Number
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.console.calls import key_of
-from cluster_cli.console.fields import Control, Field
-from cluster_cli.console.labels import label_of
+from cluster_cli.console.forms.fields import Control, Field
+from cluster_cli.console.forms.labels import label_of
 from cluster_cli.console.roles import role_of
 
 _DEFAULT_SECTION: Final = "Commands"

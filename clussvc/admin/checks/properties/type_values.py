@@ -16,10 +16,10 @@ from typing import Final
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
-from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.duties import cluster_duty_refusal, resource_duty_refusal
 from clussvc.admin.checks.network.listeners import listener_refusal
-from clussvc.admin.checks.property_mistakes import changed_clusters, mistake_refusal
+from clussvc.admin.checks.properties.change_effects import effect_notes, needs_restart
+from clussvc.admin.checks.properties.property_mistakes import changed_clusters, mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from clussvc.diagnostics.rules.single_host import single_host_problem
+from clussvc.diagnostics.rules.farms.single_host import single_host_problem
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.problems import Health, Problem

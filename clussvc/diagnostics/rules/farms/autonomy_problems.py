@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from clussvc.diagnostics.observed import is_current
-from clussvc.diagnostics.rules.load_balancing import problems_of_farm
+from clussvc.diagnostics.rules.farms.load_balancing import problems_of_farm
 from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config

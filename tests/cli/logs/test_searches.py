@@ -18,7 +18,7 @@ from clussvc.service.queries.resource_logs.log_file import LogFile
 from clussvc.system.service_log import reading
 from cluster_cli.commands.diagnosis import events
 from cluster_cli.inputs import event_search
-from tests.cli.logged_nodes import HOUR_MS, LoggedNodes
+from tests.cli.logs.logged_nodes import HOUR_MS, LoggedNodes
 from tests.operations.harness import run_command
 
 SECRET = "hunter2hunter2"

@@ -22,7 +22,7 @@ from clussvc.model.user_input.units import DWORD_MAX
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import Session
 from clussvc.resources.manifests import PACKAGES
-from cluster_cli.console.labels import label_of
+from cluster_cli.console.forms.labels import label_of
 
 Control = Literal["text", "number", "flag", "choice", "list", "secret", "entries", "selection"]
 """``entries`` is a secret list whose items have names, by which they are changed one by one. ``selection`` is any

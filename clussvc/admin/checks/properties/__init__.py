@@ -1,0 +1,1 @@
+"""Checks of new property values, and notes on their effects."""

@@ -1,0 +1,1 @@
+"""The descriptions of forms, derived from declarations."""
