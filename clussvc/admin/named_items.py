@@ -9,6 +9,7 @@ from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK
+from clussvc.model.security.secrets import masked_value, with_secrets_kept
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.channel_settings import HEADERS
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, file_of, parse_item
@@ -76,13 +77,24 @@ def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -
         if key not in items:
             raise ValueError(f"{MASK} stands for a secret that is not stored; give the secret")
     elif not is_file:
-        items[key] = f"{key}={given.text}"
+        items[key] = _with_stored_secrets(f"{key}={given.text}", items.get(key))
     else:
         file = parse_item(given.parts[0]) if given.format == DOCUMENT_LIST else file_of(key, given.text)
         # New content keeps the options.
         options = {**(parse_item(items[key]).options if key in items else {}), **file.options}
-        items[key] = file_of(file.path, {**options, "content": file.content}).item
+        item = file_of(file.path, {**options, "content": file.content}).item
+        items[key] = _with_stored_secrets(item, items.get(key))
     return tuple(items.values()) or None
+
+
+def _with_stored_secrets(item: str, stored: str | None) -> str:
+    """Return an item with the stored secrets in place of the masks that it was shown with. Raises ValueError."""
+    if stored is None or MASK not in item or masked_value(stored) == stored:
+        return item
+    kept = with_secrets_kept(item, stored, whole=False)
+    if kept is None:
+        raise ValueError(f"it is not clear which secret {MASK} stands for; give the secret")
+    return str(kept)
 
 
 def _with_setting(listed: tuple[str, ...], name: str, given: Assigned | None) -> tuple[str, ...]:

@@ -11,7 +11,15 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import Operation, Status
 from clussvc.model.reports import Report
-from clussvc.model.resources.deployments import RUNNING, SUCCEEDED, UNTESTED, UNTESTED_LEVEL, Revision, in_effect, trimmed
+from clussvc.model.resources.deployments import (
+    RUNNING,
+    SUCCEEDED,
+    UNTESTED,
+    UNTESTED_LEVEL,
+    Revision,
+    in_effect,
+    trimmed,
+)
 from clussvc.model.user_input.file_digests import files_by_digest, with_files
 from clussvc.model.win32 import Win32
 from clussvc.state.constraints.dependencies import is_wanted

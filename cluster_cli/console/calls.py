@@ -31,7 +31,7 @@ from cluster_cli.console.transfers import Transfers
 from cluster_cli.inputs.local_files import for_remote_user
 
 _NO_EQUIVALENT: Final = "# A command line cannot express the list {name}. Use a YAML file with 'cluster config apply'."
-_OPTION: Final = re.compile(r"(?<![\w=-])(--[a-z][a-z-]*)(?: (?:([\w.-]+)=)?FILE\b)?")
+_OPTION: Final = re.compile(r"(?<![\w=-])(--[a-z][a-z-]*)(?: (?:([\w.-]+)=)?(?:FILE\b|\*{3}))?")
 _COMMAND_LINE: Final = re.compile(r"(?<=: |.')cluster [a-z]")
 
 

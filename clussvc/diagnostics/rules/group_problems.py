@@ -178,7 +178,7 @@ def _step_while_failing(config: Config, group: Group, resource: Resource, failed
     start = start_advice(f"Fix the cause on {node}, then run:", config, group, failed_on)
     info = find_type(config, resource.type)
     if info is not None and info.property_named(LIVENESS_CHECK):
-        return in_turn(advice("See its output with:", "logs", resource=name), start)
+        return in_turn(advice("See its output with:", "resource logs", resource=name), start)
     return start
 
 
@@ -292,7 +292,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     if stuck := next((each for each in ordered if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
         summary = f"{stuck.name} cannot start"
-        step = after_resume(config, group.owned, "To start both:", "resource start", resource=stuck.name)
+        step = after_resume(config, group.owned, advice("To start both:", "resource start", resource=stuck.name))
         cause = f"it depends on {needed}, which is set to offline"
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down

@@ -38,8 +38,9 @@ def _order_findings(config: Config, resource: Resource) -> Iterator[Problem]:
         if resource.persistent_state and not disk.persistent_state and (disk.enabled or implied.is_required):
             risk = "needs" if implied.is_required else "could write below the mount point of"
             summary = f"{resource.name} {risk} {disk.name}, which is set to offline"
-            verb = "start" if disk.enabled else "enable"
-            remedy = advice(f"To {verb} the disk:", f"resource {verb}", resource=disk.name)
+            remedy = advice("To start the disk:", "resource start", resource=disk.name)
+            if not disk.enabled:
+                remedy = advice("To enable the disk:", "resource enable", resource=disk.name)
             yield subject.warning("path-disk-offline", summary, remedy, cause=implied.because)
         elif is_in_effect(config, implied):
             summary = f"{resource.name} starts after {disk.name} and stops before it, because {implied.because}."

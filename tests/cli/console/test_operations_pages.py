@@ -422,7 +422,8 @@ def test_a_page_keeps_its_content_while_a_request_fails(console, page):
     expect(card(page, "Events").get_by_role("alert")).to_have_count(0)
 
 
-def test_stopping_the_cluster_lists_what_stops(console, page):
+def test_stopping_the_cluster_lists_what_stops(console, page, monkeypatch):
+    monkeypatch.setattr("cluster_cli.console.following.FOLLOW_S", 0)
     open_page(page, "Settings")
     press(page, "Stop the cluster")
     expect_text(page, "APP IP, APP Program", "dialog")

@@ -74,7 +74,9 @@ def test_a_drain_fails_if_a_group_fails_on_its_next_node(console, page):
     console.access.failing.add("APP Program")
     release(console)
 
-    expect_text(page, re.compile("Drain NODE1: failed.*APP Program.*NODE2.*it was told to fail", re.DOTALL), FAILED)
+    expect_text(
+        page, re.compile("Drain NODE1: failed.*APP Program failed on NODE[23].*it was told to fail", re.DOTALL), FAILED
+    )
 
 
 @pytest.mark.parametrize("limit", ["FOLLOW_S", "WAITING_MAX"])
@@ -152,5 +154,7 @@ def test_the_replica_of_a_node_that_is_down_has_its_node_and_no_lag(console, pag
     console.access.kill("NODE3")
     page.evaluate("location.hash = '#group=SQL'")
 
-    expect_text(page, re.compile("Node down.*Unknown.*Unknown"), ".card:has(h2:text('PostgreSQL servers')) tr:has-text('NODE3')")
+    expect_text(
+        page, re.compile("Node down.*Unknown.*Unknown"), ".card:has(h2:text('PostgreSQL servers')) tr:has-text('NODE3')"
+    )
     expect_text(page, "NODE3 Node down", ".card:has(h2:has-text('Replicas ('))")

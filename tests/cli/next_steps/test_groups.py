@@ -76,7 +76,7 @@ def test_no_start_is_advised_on_a_node_that_is_down(user):
 
 def test_a_failed_instance(user):
     fail_everywhere(user, "GroupType=Parallel", f"{SERVER}#2")
-    user.inspect("resource-failed", "a line", "cluster logs")
+    user.inspect("resource-failed", "a line", "cluster resource logs")
     user.break_on(name=f"{SERVER}#2")
     user.fix("resource-failed", "cluster group")
     assert user.online_on(f"{APP}#2")

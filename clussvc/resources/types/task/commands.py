@@ -85,7 +85,7 @@ def _await_run(session: Session, name: str, request: int) -> Screen:
         Outcome.INTERRUPTED: "was interrupted",
     }
     text = f"The run of '{name}' on {run['node']} {endings[run['outcome']]}."
-    session.advise(advice("For its output:", "logs", resource=name))
+    session.advise(advice("For its output:", "resource logs", resource=name))
     return replace(screen, text=text) if state is WaitState.DONE else outcomes.with_outcome(state, text, screen)
 
 

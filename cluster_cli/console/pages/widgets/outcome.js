@@ -3,12 +3,15 @@
 import { operationEnded, resultOf } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { capitalized } from "../core/format.js";
-import { controlOf, nextStep, outputLink } from "../views/groups/next-step.js";
 import { link } from "./text.js";
 import { toast } from "./toasts.js";
 
 const STILL_RUNNING = 997;
 const OUTPUTS_MAX = 3;
+
+// The controls of next steps open pages and forms, so the views provide them: { controlOf, nextStep, outputLink }.
+let steps = null;
+export const showStepsWith = (provided) => (steps = provided);
 
 // `first` is the first reply to the action. The options are those of confirm().
 export async function followToResult(title, first, options) {
@@ -30,8 +33,8 @@ async function whileShown(text, parts, promise) {
 // Without a code, the console has lost its connection to the node or to the service, and the action may have succeeded.
 function reportError(title, { code, message }) {
   const isUnknown = !code || ["outcome-unknown", "session-ended"].includes(code);
-  const controls = isUnknown ? [link("history", "", "History")] : [];
-  toast(`${title}: ${isUnknown ? "result unknown" : "failed"}`, { tone: isUnknown ? "warn" : "bad", notes: [message], controls });
+  if (!isUnknown) return toast(`${title}: failed`, { tone: "bad", notes: [message] });
+  toast(`${title}: result unknown`, { tone: "warn", notes: [message], controls: [link("history", "", "History")] });
 }
 
 function causeOf(problem) {
@@ -40,17 +43,28 @@ function causeOf(problem) {
     "div",
     h("p", h("bdi", summary), ": ", error || cause),
     output && h("p", "Output: ", h("code", output)),
-    step && nextStep(problem),
+    step && steps.nextStep(problem),
   );
 }
 
-function reportCommand(title, { status, problem, notes, next = [], causes = [] }, { done }) {
-  const controls = next.map(controlOf);
-  if (!problem) return toast(done ?? `${title}: done`, { notes, controls });
-  if (status === STILL_RUNNING) return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
-  // The failure of a resource has the same words as the command's message, and also its next step as buttons.
-  const explained = causes.some((cause) => cause.error);
-  toast(`${title}: failed`, { tone: "bad", notes: [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes], controls });
+// `data` is the row of an operation, if the action was one. A deployment succeeds even if nothing has run its values.
+function reportSuccess(title, done, data, { notes, controls = [] }) {
+  const notRun = data?.result?.untested?.filter((name) => data.groups.includes(name)) ?? [];
+  if (!notRun.length) return toast(done ?? `${title}: done`, { notes, controls });
+  const links = notRun.map((group) => link("group", group));
+  toast(`${title}: stored, but not run`, { tone: "warn", notes, controls: links });
+}
+
+function reportCommand(title, { data, status, problem, notes, next = [], causes = [] }, { done }) {
+  const controls = next.map(steps.controlOf);
+  if (!problem) return reportSuccess(title, done, data, { notes, controls });
+  if (status === STILL_RUNNING) {
+    return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
+  }
+  // A cause that repeats the command's message replaces it, because it has its next step as buttons.
+  const explained = causes.some((cause) => cause.error && problem.includes(cause.error));
+  const lines = [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes];
+  toast(`${title}: failed`, { tone: "bad", notes: lines, controls });
 }
 
 // An operation continues in the cluster, also if this node restarts, and the pages show its progress.
@@ -61,17 +75,14 @@ async function followOperation(title, reply, { done, then }) {
   const operation = await whileShown(started, { notes, controls: [details()] }, operationEnded(number));
   if (operation instanceof Error) return reportError(title, { message: operation.message });
   if (operation.status !== "succeeded") {
-    const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => outputLink("group", group));
+    const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => steps.outputLink("group", group));
     return toast(`${title}: ${operation.status.replace("-", " ")}`, {
       tone: operation.cancelled_by ? "warn" : "bad",
       notes: [operation.error?.message, operation.left_behind].filter(Boolean),
       controls: [details(), !operation.cancelled_by && outputs],
     });
   }
-  const { summary, untested = [] } = operation.result ?? {};
-  const notRun = operation.groups.filter((group) => untested.includes(group));
-  const remarks = [...(summary ? [capitalized(summary)] : []), ...notes];
-  if (notRun.length) toast(`${title}: stored, but not run`, { tone: "warn", notes: remarks, controls: notRun.map((group) => link("group", group)) });
-  else toast(done ?? `${title}: done`, { notes: remarks });
+  const summary = operation.result?.summary;
+  reportSuccess(title, done, operation, { notes: [...(summary ? [capitalized(summary)] : []), ...notes] });
   then?.(reply);
 }

@@ -84,7 +84,7 @@ function stop(name, isLocal) {
   return entry("Stop", "stop", `Stop ${name}`, call(name, "stop"), {
     intro: `The groups move away, and the cluster service stops. It can be started only on that machine.${local}`,
     danger: true,
-    done: `${name} is stopping`,
+    done: `${name} has stopped`,
   });
 }
 
@@ -93,7 +93,7 @@ function evict(name) {
     intro: "The node is removed from the cluster. To return, it must be cleaned up and added as a new node.",
     typed: name,
     danger: true,
-    done: `${name} is being evicted`,
+    done: `${name} was evicted`,
     then: () => location.hash === hrefOf("node", name) && (location.hash = hrefOf("nodes")),
   });
 }

@@ -100,8 +100,18 @@ export function resourceActions(resource, group) {
     ...lifecycle("resource", resource),
     { label: "Edit", icon: "edit", command: "resource set", run: () => editResourceSettings(name, type) },
     { label: "Deploy settings", icon: "upload", command: "deploy set", run: () => deploySettings(name, type) },
-    runsCommands(type) && { label: "Run a command", icon: "play", command: "resource run", run: () => runCommand(name) },
-    { label: "Dependencies", icon: "network", command: "resource set-dependencies", run: () => editDependencies(name, group) },
+    runsCommands(type) && {
+      label: "Run a command",
+      icon: "play",
+      command: "resource run",
+      run: () => runCommand(name),
+    },
+    {
+      label: "Dependencies",
+      icon: "network",
+      command: "resource set-dependencies",
+      run: () => editDependencies(name, group),
+    },
     { label: "Possible owners", icon: "node", command: "resource add-owner", run: () => editPossibleOwners(name) },
     { label: "Policies", icon: "edit", command: "resource set", run: () => editProperties("resource", name) },
     { ...toggleMaintenance, command: "resource set" }, // Unlike that of a group, it is a property.

@@ -152,7 +152,8 @@ function validationCard(name, state) {
     const before = situation();
     const found = await query("Insight", "validate", [name]);
     last = { situation: before, passed: found.every((each) => toneOf(each.level) === "good") };
-    return [findings(found, (finding) => stepsOf(finding, finding.remedy)), h("p.muted", "Validated at ", moment(Date.now()))];
+    const remedyOf = (finding) => stepsOf(finding, finding.remedy);
+    return [findings(found, remedyOf), h("p.muted", "Validated at ", moment(Date.now()))];
   };
   const validate = () => {
     last = null;

@@ -3,16 +3,22 @@
 // A command that only shows something leads to the page that shows it. Any other runs through its `offer`, which the
 // server derives from the command's declaration; see console/next_steps.py.
 
-import { may } from "../../core/api.js";
+import { command, may, run } from "../../core/api.js";
 import { mayRun } from "../../core/roles.js";
-import { action, button, h, hrefOf, link } from "../../widgets/index.js";
+import { action, button, h, hrefOf, link, showDialog } from "../../widgets/index.js";
+import { showStepsWith } from "../../widgets/outcome.js";
 import { confirmDown } from "../cluster/node-actions.js";
 import { undoChange } from "../operations/undo.js";
 import { openAction } from "./package-actions.js";
 
-export function outputLink(kind, name) {
+function outputLink(kind, name) {
   const href = kind === "group" ? `${hrefOf(kind, name)}&tab=logs` : hrefOf(kind, name);
   return mayRun("resource logs") && h("a", { href }, "Output of ", h("bdi", name));
+}
+
+function explainButton({ name }) {
+  const load = async () => h("p.lines", (await run(command("explain", { name }))).text);
+  return button(`Explain ${name}`, () => showDialog(`Explanation of ${name}`, load));
 }
 
 const operationLink = ({ number }) => link("operations", number, `Operation ${number}`);
@@ -21,9 +27,9 @@ const farmsLink = () => link("load-balancing", "", "Load balancing");
 
 // The commands that have a page or a dialog of their own.
 const CONTROLS = {
+  explain: explainButton,
   status: () => link("overview", "", "Overview"),
   validate: ({ group }) => link("validation", group, "Validation"),
-  logs: ({ resource }) => outputLink("resource", resource),
   "resource logs": ({ resource }) => outputLink("resource", resource),
   "resource get": ({ resource }) => link("resource", resource, `Settings of ${resource}`),
   "events list": ({ object }) => link("history", object, "History"),
@@ -61,3 +67,5 @@ export function stepsOf({ next_action: last, steps = [] }, text) {
 }
 
 export const nextStep = (problem) => h("p.next-step", h("strong", "Next: "), stepsOf(problem, problem.next_step));
+
+showStepsWith({ controlOf, nextStep, outputLink });
