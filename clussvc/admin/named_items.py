@@ -91,21 +91,6 @@ def _with_stored_secrets(item: str, stored: str | None) -> str:
     """Return an item with the stored secrets in place of the masks that it was shown with. Raises ValueError."""
     if stored is None or MASK not in item or masked_value(stored) == stored:
         return item
-    originals: dict[str, set[str]] = {}
-    shown_lines, stored_lines = str(masked_value(stored)).split("\n"), stored.split("\n")
-    if len(shown_lines) == len(stored_lines):  # Otherwise a secret has several lines.
-        for shown, original in zip(shown_lines, stored_lines, strict=True):
-            originals.setdefault(shown, set()).add(original)
-    lines: list[str] = []
-    for line in item.split("\n"):
-        meant = originals.get(line, set()) if MASK in line else {line}
-        if len(meant) != 1:
-            return _with_secrets_in_place(item, stored)
-        lines += meant
-    return "\n".join(lines)
-
-
-def _with_secrets_in_place(item: str, stored: str) -> str:
     kept = with_secrets_kept(item, stored, whole=False)
     if kept is None:
         raise ValueError(f"it is not clear which secret {MASK} stands for; give the secret")

@@ -8,6 +8,7 @@ This web UI (dashboard) uses no session cookie, and its Content Security Policy 
 from __future__ import annotations
 
 import contextlib
+import gzip
 import json
 import os
 import select
@@ -128,11 +129,9 @@ class Console:
             return replace(response, headers={**HEADERS, **response.headers})
         if request.method == "GET":
             page = self.pages.get(request.target)
-            return (
-                _response(200, KINDS[page.suffix], page.read_bytes())
-                if page
-                else _response(404, "text/plain", b"Not found.")
-            )
+            if page is None:
+                return _response(404, "text/plain", b"Not found.")
+            return page_response(page, request.headers.get("accept-encoding", ""))
         if request.method != "POST":
             return _refusal(501, "Only GET and POST are supported.")
         try:
@@ -262,6 +261,14 @@ class Console:
 
 def _browser_of(body: Mapping[str, Any]) -> str:
     return str(body.get("browser", ""))[:BROWSER_ID_LENGTH_MAX]
+
+
+def page_response(page: Path, accepted_encodings: str) -> Response:
+    """Return a file of the pages, compressed for a browser. Answers to requests are not, since they hold secrets."""
+    response = _response(200, KINDS[page.suffix], page.read_bytes())
+    if "gzip" not in accepted_encodings:
+        return response
+    return replace(response, body=gzip.compress(response.body), headers={**HEADERS, "Content-Encoding": "gzip"})
 
 
 def _response(status: int, content_type: str, body: bytes, *, close: bool = False) -> Response:

@@ -6,12 +6,8 @@ from collections.abc import Iterable
 
 from clussvc.model.config import Config
 from clussvc.model.messages import Listed
-from clussvc.model.objects.groups import Group
-from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
-from clussvc.model.properties.reading import kind_of
-from clussvc.model.properties.settings import SETTINGS
-from clussvc.model.reports import Report, bad_property
+from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.user_input.spelling import closest_name
@@ -41,18 +37,6 @@ def missing_attribute_refusal(node: Node, names: Iterable[str], *, transient: bo
             name=name[:80],
             known=Listed(present, limit=12, empty="none"),
         )
-    return None
-
-
-def unknown_property_refusal(owner: Config | Node | Group | Network, names: Iterable[str]) -> Report | None:
-    """Refuse to reset a private property that is not stored. A setting of the product then has its default already."""
-    kind = kind_of(owner)
-    known = [*owner.private, *SETTINGS.get(kind, ())]
-    folded = {name.casefold() for name in known}
-    for name in names:
-        if name.casefold() not in folded:
-            reason = f"there is no such private property to reset{_guess(name, known)}"
-            return bad_property(f"{kind} {owner.name!r}", name, reason)
     return None
 
 

@@ -159,6 +159,8 @@ def test_deploy_keeps_the_edited_text_after_a_revert(console, page):
     present = yaml.input_value()
     edited = f"{present}      Worker: {{Type: Generic Application, Parameters: {{CommandLine: work}}}}\n"
     yaml.fill(edited)
+    page.get_by_text("Timing").click()
+    page.get_by_label("Readiness timeout").fill("2s")
     console.access.runs_operations = False
     save(page, "Deploy")
     console.access.run_operations()

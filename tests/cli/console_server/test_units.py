@@ -5,13 +5,13 @@ import pytest
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.console import tokens
-from cluster_cli.console.main import PAGES
+from cluster_cli.console.main import PAGES, page_response
 
 ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 
 
 def test_the_pages_are_small():
-    assert sum(each.stat().st_size for each in PAGES.rglob("*.*")) < 360_000
+    assert sum(len(page_response(page, "gzip, br").body) for page in PAGES.rglob("*.*")) < 180_000
 
 
 @pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])

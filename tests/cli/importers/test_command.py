@@ -133,7 +133,7 @@ def test_the_state_of_agents_is_not_imported(cluster, access):
 
 
 def test_a_running_pacemaker_prevents_the_adoption_but_not_its_preview(cluster, access):
-    assert "pacemaker-takeover" in cluster("import - /yes", WEB).stdout
+    assert "guide to migrating from Pacemaker" in cluster("import - /yes", WEB).stdout
     running = codec.to_plain(Activity(text="it runs", replaceable=True))
     access.replies["NODE3"] = {"active": {access.config().resource_named("web").id: running}}
     access.replies["NODE2"] = {"pacemaker": True}

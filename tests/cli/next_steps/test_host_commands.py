@@ -16,6 +16,7 @@ from clussvc.groups.autonomy.permits import PeersConsulted, Permit, permit_for, 
 from clussvc.service.workers.host_commands import HostCommandKeeper
 from clussvc.service.workers.permits import PermitKeeper
 from cluster_cli.console import nlb_control
+from cluster_cli.console.session import PageSession
 from cluster_cli.session import ProgramSession
 from tests.cli.fake_nlb_host import BALANCING
 from tests.cli.next_steps.simulated import SimulatedAccess
@@ -155,12 +156,17 @@ def test_the_last_host_needs_consent_to_stop_and_status_says_how_to_start_it(use
     user.fix("nlb-host-stopped", node="n1")
 
 
+class LocalPageSession(PageSession):
+    """The session of a page that needs no sign-in."""
+
+    client = ProgramSession.client
+
+
 def test_the_console_previews_and_accepts_the_same_risk(user, tmp_path):
     cut_off(user)
 
     def post(**request):
-        session = ProgramSession(socket_path=str(tmp_path / "s"), json=True, linux=True, asks=False)
-        session.risks = []
+        session = LocalPageSession(str(tmp_path / "s"), "", "")
         try:
             return nlb_control.run(session, "stop", "F", "n1", request)
         finally:

@@ -59,7 +59,7 @@ def test_a_task_is_degraded_until_a_run_succeeds(user):
     assert user.access.config().changes == changes
     assert "exit status 3" in user.run("cluster status JOBS --check", exits=(3,))
     assert "@daily failed" in output(user, "task list")
-    assert "NODE2 schedule 2s failed: exit status 3" in output(user, "task show Job")
+    assert "NODE2 schedule 2 s failed: exit status 3" in output(user, "task show Job")
     samples = {family.name: family.samples for family in metrics(SimpleNamespace(config=user.access.config()))}
     assert samples["clussvc_task_consecutive_failures"][0].value == 1
 
@@ -74,7 +74,7 @@ def test_every_preview_of_a_stop_names_the_run(user):
     for line in [*STOPS, "deploy Job MemoryLimit=64"]:
         assert "Its stop waits until the run ends" in output(user, f"{line} --dry-run"), line
     for line in SHUTDOWNS:
-        assert "Its stop waits up to 3min" in output(user, f"{line} --dry-run"), line
+        assert "Its stop waits up to 3 min" in output(user, f"{line} --dry-run"), line
     assert "Task Job" not in output(user, "node drain NODE3 --dry-run")
     assert "finishes with the previous values" in output(user, "deploy Job CommandLine=false --dry-run")
 

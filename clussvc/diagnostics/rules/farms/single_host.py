@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.diagnostics.snapshot import listed_name
 from clussvc.model.config import Config
 from clussvc.model.problems import Health, Problem
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice
 from clussvc.state.farm_state import Farm, farms
 from clussvc.state.instances import possible_nodes
 
@@ -52,10 +52,10 @@ def _limit(config: Config, farm: Farm) -> tuple[str, str] | None:
     if not farm.hosts:
         return None  # It is still being configured.
     if not group.parallel:
-        remedy = f"While it is offline, run: {command('group', 'set', group.name, 'GroupType=parallel')}"
+        remedy = advice("While it is offline, run:", "group set", group=group.name, settings="GroupType=parallel")
         return f"its group {group.name} is not parallel", remedy
     if group.max_instances == 1:
-        remedy = f"Lift the limit: {command('group', 'unset', group.name, 'MaxInstances')}"
+        remedy = advice("Lift the limit:", "group set", group=group.name, settings="MaxInstances=0")
         return f"its group {group.name} has MaxInstances=1", remedy
     hosts = [node for host in farm.hosts if (node := config.node_named(host.node))]
     if len(hosts) == 1:

@@ -3,12 +3,15 @@
 import { operationEnded, resultOf } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { capitalized } from "../core/format.js";
-import { controlOf, nextStep, outputLink } from "../views/groups/next-step.js";
 import { link } from "./text.js";
 import { toast } from "./toasts.js";
 
 const STILL_RUNNING = 997;
 const OUTPUTS_MAX = 3;
+
+// The controls of next steps open pages and forms, so the views provide them: { controlOf, nextStep, outputLink }.
+let steps = null;
+export const showStepsWith = (provided) => (steps = provided);
 
 // `first` is the first reply to the action. The options are those of confirm().
 export async function followToResult(title, first, options) {
@@ -40,7 +43,7 @@ function causeOf(problem) {
     "div",
     h("p", h("bdi", summary), ": ", error || cause),
     output && h("p", "Output: ", h("code", output)),
-    step && nextStep(problem),
+    step && steps.nextStep(problem),
   );
 }
 
@@ -53,7 +56,7 @@ function reportSuccess(title, done, data, { notes, controls = [] }) {
 }
 
 function reportCommand(title, { data, status, problem, notes, next = [], causes = [] }, { done }) {
-  const controls = next.map(controlOf);
+  const controls = next.map(steps.controlOf);
   if (!problem) return reportSuccess(title, done, data, { notes, controls });
   if (status === STILL_RUNNING) {
     return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
@@ -72,7 +75,7 @@ async function followOperation(title, reply, { done, then }) {
   const operation = await whileShown(started, { notes, controls: [details()] }, operationEnded(number));
   if (operation instanceof Error) return reportError(title, { message: operation.message });
   if (operation.status !== "succeeded") {
-    const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => outputLink("group", group));
+    const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => steps.outputLink("group", group));
     return toast(`${title}: ${operation.status.replace("-", " ")}`, {
       tone: operation.cancelled_by ? "warn" : "bad",
       notes: [operation.error?.message, operation.left_behind].filter(Boolean),

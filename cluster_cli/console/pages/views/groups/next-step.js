@@ -6,11 +6,12 @@
 import { command, may, run } from "../../core/api.js";
 import { mayRun } from "../../core/roles.js";
 import { action, button, h, hrefOf, link, showDialog } from "../../widgets/index.js";
+import { showStepsWith } from "../../widgets/outcome.js";
 import { confirmDown } from "../cluster/node-actions.js";
 import { undoChange } from "../operations/undo.js";
 import { openAction } from "./package-actions.js";
 
-export function outputLink(kind, name) {
+function outputLink(kind, name) {
   const href = kind === "group" ? `${hrefOf(kind, name)}&tab=logs` : hrefOf(kind, name);
   return mayRun("resource logs") && h("a", { href }, "Output of ", h("bdi", name));
 }
@@ -29,7 +30,6 @@ const CONTROLS = {
   explain: explainButton,
   status: () => link("overview", "", "Overview"),
   validate: ({ group }) => link("validation", group, "Validation"),
-  logs: ({ resource }) => outputLink("resource", resource),
   "resource logs": ({ resource }) => outputLink("resource", resource),
   "resource get": ({ resource }) => link("resource", resource, `Settings of ${resource}`),
   "events list": ({ object }) => link("history", object, "History"),
@@ -68,3 +68,5 @@ export function stepsOf({ next_action: last, steps = [] }, text) {
 }
 
 export const nextStep = (problem) => h("p.next-step", h("strong", "Next: "), stepsOf(problem, problem.next_step));
+
+showStepsWith({ controlOf, nextStep, outputLink });
