@@ -69,7 +69,7 @@ def test_a_node_failure_has_the_same_time_for_the_node_and_for_its_group(cluster
     cluster.access.kill("NODE2", HeartbeatTimeout(node="NODE2", silent_ms=6_000))
     of_group, of_node = (cluster(f"explain {name} /last").splitlines() for name in ("WEB", "NODE2"))
     assert of_group[1:3] == of_node[:2]
-    assert re.fullmatch(r"NODE2 was declared down at .*, 6\.0 s after its last sign of life\.", of_node[1])
+    assert re.fullmatch(r"NODE2 was declared down at .*, 6 s after its last sign of life\.", of_node[1])
 
 
 def test_the_failover_order_is_shown_if_the_owner_is_not_the_first_node(cluster):

@@ -205,3 +205,9 @@ def test_a_change_that_restarts_all_hosts_says_so(user):
     assert "restart at once" in " ".join(
         user.paste(shlex.join(("cluster", "group", "set", APP, "QuorumRequired=1"))).split()
     )
+
+
+@covers("nlb-single-host")
+def test_a_farm_with_one_instance(user):
+    user.run("cluster group set {app} MaxInstances=1 --force")
+    user.fix("nlb-single-host")
