@@ -45,7 +45,7 @@ def test_a_failure_is_reported_until_a_test_passes(world):
     assert not problems(world)
     status = assessed(world.access.config())
     text = describe(group_report(status, status.config.group_named("SQL")))
-    assert "NODE3 restored full-1 up to 1970-01-02 00:00:00 UTC in 2s" in text
+    assert "NODE3 restored full-1 up to 1970-01-02 00:00:00 UTC in 2 s" in text
     (card,) = commands.restore_tests(SimpleNamespace(call=world.send), "SQL")
     assert ("Recovered up to", "1970-01-02 00:00:00 UTC") in card.facts
     names = "failed", "duration_seconds", "reached_timestamp_seconds"

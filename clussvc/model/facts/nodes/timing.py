@@ -192,7 +192,7 @@ class TypeStopsSlowly(Fact, code="type-stops-slowly"):
     type: str
 
     def wording(self) -> str:
-        return f"resources of the type {self.type} need more time to stop than a shorter lease allows"
+        return f"resources of the type {self.type} need the full release budget"
 
 
 class QuietPeriodPassed(Fact, code="quiet-period-passed"):
