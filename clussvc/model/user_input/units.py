@@ -117,8 +117,9 @@ class Quantity(NamedTuple):
         if not str(value).isdecimal():
             return str(value)
         number = int(str(value))
-        if self.words:
-            return next((word for word, meaning in self.words if meaning == number), str(number))
+        for word, meaning in self.words:
+            if meaning == number:
+                return word
         if self.signed and number >= 2**31:
             return exact(number - 2**32, self.unit)
         if number == DWORD_MAX:
