@@ -94,7 +94,8 @@ def format_time(at_ms: int) -> str:
 
 
 def format_duration(ms: int) -> str:
-    """Format a duration for people. ``duration`` in the console's ``core/format.js`` gives the same text."""
+    """Format a duration for people, as in "2.5 min"."""
+    # The function "duration" in the console's core/format.js gives the same text.
     for unit, size_ms in (("d", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
         if ms >= 10 * size_ms:
             return f"{ms // size_ms} {unit}"

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from clussvc.plugin.commands.output.screen import Screen, printable
     from clussvc.plugin.commands.session import Session, UsageError
     from clussvc.plugin.commands.templates import find_template
+    from clussvc.plugin.replica_admin.commands.engine import declare_replica_commands, declare_unsupported
 
 __all__ = [
     "Action",
@@ -39,6 +40,8 @@ __all__ = [
     "assigned",
     "change",
     "console_actions",
+    "declare_replica_commands",
+    "declare_unsupported",
     "facts",
     "find_template",
     "flag",
@@ -69,6 +72,7 @@ _NAMES_BY_MODULE: Final = {
     "clussvc.plugin.commands.output.screen": ("Screen", "printable"),
     "clussvc.plugin.commands.session": ("Session", "UsageError"),
     "clussvc.plugin.commands.templates": ("find_template",),
+    "clussvc.plugin.replica_admin.commands.engine": ("declare_replica_commands", "declare_unsupported"),
 }
 
 if not TYPE_CHECKING:

@@ -9,6 +9,7 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
@@ -86,6 +87,7 @@ __all__ = [
     "command",
     "error_text",
     "exception_text",
+    "format_duration",
     "missing",
     "package_hint",
     "raise_if_aborted",

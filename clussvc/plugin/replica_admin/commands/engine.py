@@ -127,15 +127,3 @@ def declare_actions(word: str) -> None:
         ),
     )
     declare_replica_actions(word)
-
-
-def undo_adoption(word: str) -> Action:
-    """Return the console's action that rolls an adoption back."""
-    return Action(
-        "Undo the adoption",
-        f"{word} adopt",
-        values={"rollback": True},
-        help="Stop the group, and move the data back to where they were before the cluster adopted them.",
-        rare=True,
-        destructive=True,
-    )

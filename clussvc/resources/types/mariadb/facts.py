@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.model.service_log.lines import format_duration
-from clussvc.plugin.types import Fact, Output
+from clussvc.plugin.types import Fact, Output, format_duration
 
 
 class Cloned(Fact, code="mariadb-cloned"):

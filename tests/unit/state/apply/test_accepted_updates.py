@@ -369,7 +369,7 @@ def test_failure_event_without_a_state_change(world: World) -> None:
 
     assert [("resource.failed", 1069)] == events(world)
     assert "Resource APP failed 2 times on NODE2, most recently: no answer." == world.records[0].message
-    assert "no answer; 1 of 3 restarts used; reported 4 s later" == world.records[0].because
+    assert "no answer; 1 of 3 restarts used; reported 4.1 s later" == world.records[0].because
     assert ON is world.resource(APP).state
 
 

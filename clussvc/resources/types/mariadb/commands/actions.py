@@ -1,7 +1,15 @@
-"""The console's actions for a MariaDB database."""
+"""The console's actions that only a MariaDB database has."""
 
-from clussvc.plugin.commands import console_actions
-from clussvc.plugin.replica_admin.commands import engine
+from clussvc.plugin.commands import Action, console_actions
 
-engine.declare_actions("mariadb")
-console_actions("Maintenance", engine.undo_adoption("mariadb"))
+console_actions(
+    "Maintenance",
+    Action(
+        "Undo the adoption",
+        "mariadb adopt",
+        values={"rollback": True},
+        help="Stop the group, and move the data back to the server that had them before.",
+        rare=True,
+        destructive=True,
+    ),
+)

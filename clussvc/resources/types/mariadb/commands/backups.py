@@ -56,6 +56,7 @@ def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Scre
 
 
 engine.declare_backup_commands("mariadb", open_database, repository_options)
+engine.declare_actions("mariadb")
 
 
 @change("mariadb restore")

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.plugin.commands import Session
-from clussvc.plugin.replica_admin.commands import engine
+from clussvc.plugin.commands import Session, declare_replica_commands
 from clussvc.resources.types.mariadb.operations.database import Database
 
 
@@ -12,4 +11,4 @@ def open_database(session: Session, group: str) -> Database:
     return Database(session.cluster, group, session.busy)
 
 
-engine.declare_replica_commands("mariadb", open_database, {})
+declare_replica_commands("mariadb", open_database, {})

@@ -1,6 +1,6 @@
 """The verbs of ``cluster postgresql`` that MariaDB cannot have."""
 
-from clussvc.plugin.replica_admin.commands.engine import declare_unsupported
+from clussvc.plugin.commands import declare_unsupported
 
 _INSTALL = "Use 'cluster patch', or install the packages and restart the group's MariaDB Replica resource."
 

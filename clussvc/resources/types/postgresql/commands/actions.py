@@ -25,5 +25,12 @@ console_actions(
         rare=True,
         destructive=True,
     ),
-    engine.undo_adoption("postgresql"),
+    Action(
+        "Undo the adoption",
+        "postgresql adopt",
+        values={"rollback": True},
+        help="Stop the group, and move the data back to where they were before the cluster adopted them.",
+        rare=True,
+        destructive=True,
+    ),
 )
