@@ -55,7 +55,7 @@ def test_a_file_creates_a_farm_with_a_database(cluster):
     assert 2 == len(cluster.access.config().instances_of(cluster.group("SHOP").id))
     assert cluster.resource("SHOP Database shop").id in cluster.resource("SHOP Program").depends_on
     before = cluster.access.config()
-    assert "differs" not in linux_style(cluster, f"config apply {file}")
+    assert "keeps its" not in linux_style(cluster, f"config apply {file}")
     assert before.resources == cluster.access.config().resources
 
 

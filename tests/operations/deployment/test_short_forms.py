@@ -57,7 +57,8 @@ class Site:
         return builder.with_connections(self.access.config(), self.resource(name), self.resource(name).private)
 
     def variables(self, name="App"):
-        return dict(item.split("=", 1) for item in self.values(name).get("SecretEnvironment", ()))
+        values = self.values(name)
+        return dict(item.split("=", 1) for key in ("Environment", "SecretEnvironment") for item in values.get(key, ()))
 
     def changes_nothing(self, action):
         before = self.access.config().changes
@@ -107,14 +108,14 @@ def test_apply_and_the_export_change_nothing_the_second_time(site):
         assert site.changes_nothing(lambda: site.run("config", "apply", str(exported), "--prune", "--force"))  # noqa: B023
 
 
-def test_a_template_leaves_an_existing_group_alone_and_says_so(site):
+def test_a_new_address_of_a_template_reaches_the_replicas_too(site):
     site.deploy(shop())
     site.run("resource", "set", "DB Replica", "Readable=1", "--force")
 
-    output = site.deploy(shop(server={"Template": {"postgresql-ha": {"address": "10.0.0.212/24"}}}))
+    site.deploy(shop(server={"Template": {"postgresql-ha": {"address": "10.0.0.212/24"}}}))
 
-    assert "differs from the template" in output
-    assert "10.0.0.211" == site.resource("DB IP").private["Address"]
+    assert "10.0.0.212" == site.resource("DB IP").private["Address"]
+    assert "10.0.0.212" == site.resource("DB Replica").private["LeaderAddress"]
     assert 1 == site.resource("DB Replica").private["Readable"]
 
 
@@ -159,9 +160,9 @@ def test_placeholders_reach_variables_files_and_hooks(site):
     site.deploy(shop(databases={"shop": {"Server": "DB", "role": "web", "Password": "a/b c-secret"}}, **parameters))
 
     config, values = site.access.config(), site.values()
-    assert ("PGPORT=6432", "DB=web@10.0.0.211", "OTHER=$(cat.txt)") == values["Environment"]
+    assert ("PGPORT=6432", "DB=web@10.0.0.211", "OTHER=$(cat.txt)") == values["Environment"][-3:]
     assert "postgresql://web:a%2Fb%20c-secret@10.0.0.211:5432/shop" == site.variables()["URL"]
-    assert "PGPORT" not in site.variables()
+    assert "PGPORT=5432" not in (*values["Environment"], *values["SecretEnvironment"])
     assert ("/etc/shop.ini\nPASSWD = a/b c-secret",) == values["SecretConfigFiles"]
     app = site.resource("App")
     hook = job_of(config, app, CommandOrder(purpose="release", resource=app.id), next(iter(config.nodes)))
