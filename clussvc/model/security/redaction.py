@@ -51,6 +51,8 @@ LOG_FIELDS_MAX: Final = 8_192
 """Limit of the cache of redacted fields. Most fields of the service log recur in line after line."""
 
 _NEVER_ESCAPED: Final = re.compile(r"[A-Za-z0-9_.-]+")
+_DATABASE_URL: Final = re.compile(r"\b(?:postgres(?:ql)?|mysql|mariadb)://[^/\s]*/[\w-]+\Z")
+"""A URL that ends in the name of a database. The end of any other may be a token."""
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]++|\\.)*+"|\S+)')
 STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "logged", "pid"})
 """Fields of a log line that programs read and that never hold a secret."""
@@ -300,7 +302,7 @@ def texts_of_secret(value: PropertyValue, *, is_assigned: bool = False) -> Itera
         yield text
         parts = [text.rpartition(":")[2], "" if is_assigned else text.partition("=")[2]]
         if "://" in text:
-            parts = [text.rpartition("/")[2]]
+            parts = [] if _DATABASE_URL.search(text) else [text.rpartition("/")[2]]
         parts += map(str.strip, text.splitlines())
         yield from (part for part in parts if len(part) >= WORD_BELOW)
         if "\n" in text or text.startswith(("{", "<")):

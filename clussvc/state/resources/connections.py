@@ -55,14 +55,18 @@ def with_connections(config: Config, resource: Resource, values: Values) -> Valu
             items = _items(values, name)
             completed[name] = tuple(_substituted(item, connections, is_secret=name in SECRET_LISTS) for item in items)
     own = {item.partition("=")[0] for name in (ENVIRONMENT, SECRET_ENVIRONMENT) for item in _items(values, name)}
-    variables: dict[str, str] = {}
+    variables: dict[str, tuple[str, str]] = {}
     for database in databases:
         connection = _connection(database)
         for item in _items(database, VARIABLES):
             variable, _, field = item.partition("=")
             if variable not in own and field in connection:
-                variables.setdefault(variable, f"{variable}={connection[field]}")
-    completed[SECRET_ENVIRONMENT] = (*variables.values(), *_items(completed, SECRET_ENVIRONMENT))
+                # Every value in SecretEnvironment is masked wherever it occurs in the program's output.
+                list_name = SECRET_ENVIRONMENT if field in SECRET_FIELDS else ENVIRONMENT
+                variables.setdefault(variable, (list_name, f"{variable}={connection[field]}"))
+    for name in (ENVIRONMENT, SECRET_ENVIRONMENT):
+        added = [item for list_name, item in variables.values() if list_name == name]
+        completed[name] = (*added, *_items(completed, name))
     return completed
 
 
