@@ -104,7 +104,7 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         state=DEPLOYMENT.encode(state),
         risks=[*map(Risk.from_plain, comparison.get("risk_details", ())), *_risks(cluster, by_group)],
         warnings=[*checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
-        notes=[*comparison["notes"], *_switchover_notes(by_group)],
+        notes=[*comparison["notes"], *_outage_notes(by_group), *_switchover_notes(by_group)],
         details=details,
     )
 
@@ -185,6 +185,15 @@ def _dependents_warnings(cluster: Cluster, groups: Sequence[str]) -> Iterator[st
         dependents = [] if is_parallel else waits.online_dependents(cluster, [name])
         if dependents:
             yield f"These groups depend on '{name}', and restart with it: {', '.join(dependents)}."
+
+
+def _outage_notes(by_group: Instances) -> Iterator[str]:
+    for name, instances in by_group.items():
+        if len(instances) == 1:
+            yield (
+                f"Group '{name}' has only one instance, so it is down during a restart. If the new revision fails, it "
+                "stays down until the revert."
+            )
 
 
 def _switchover_notes(by_group: Instances) -> Iterator[str]:

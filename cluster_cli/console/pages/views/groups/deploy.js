@@ -13,7 +13,7 @@ const PASTED_NAME = "deployment.yaml";
 const EMPTY_HELP = "Choose a file or paste it. Every group in it is deployed. It cannot refer to local files.";
 const PRESENT_HELP = "Edit it, or choose a file. Secrets are left out, and keep their values unless you add new ones.";
 const OPTIONS = {
-  intro: "The instances are replaced one at a time. If one fails, the previous revision is restored.",
+  intro: "Each instance is updated in turn. If one fails, the previous revision is restored.",
   label: "Deploy",
 };
 

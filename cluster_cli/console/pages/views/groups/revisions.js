@@ -45,7 +45,7 @@ function rollBack(group, { revision, outcome }) {
   const call = () => command("deploy rollback", { group, to: revision, "restore-secrets": secrets.checked || null });
   const caution = outcome === "untested" ? "This revision has never run. " : "";
   confirm(`Roll back ${group} to revision ${revision}`, call, {
-    intro: `${caution}The instances are replaced one at a time. If one fails, the current revision stays.`,
+    intro: `${caution}Each instance is updated in turn. If one fails, the current revision stays.`,
     inputs: checkbox("Restore secrets", secrets, "Also return to the revision's secrets and certificates."),
     label: "Roll back",
   });
