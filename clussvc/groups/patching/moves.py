@@ -20,9 +20,15 @@ from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.patching.runs import failed_before
-from clussvc.model.states import MoveCause
+from clussvc.model.resources.clone_state import member_attribute
+from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.balancers import has_balancer
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
 from clussvc.state.constraints.dependencies import is_wanted, named
+from clussvc.state.instances import replicas_of
+from clussvc.state.replication.exclusions import exclusions
+from clussvc.state.replication.sync_set import keeps_up
+from clussvc.state.result import with_node, with_resources
 from clussvc.state.updates import Batch, MoveGroup, ResumeNode, Update, WithholdGroups
 
 
@@ -93,8 +99,30 @@ def rehearse(config: Config, order: Sequence[Node], now_ms: int) -> Iterator[tup
         resume = [ResumeNode(node=node.id)] if node.paused_by_patch else []
         emptied = config
         config = _after(config, [bring_back(config, node, hosts=True), *resume], now_ms)
+        config = _caught_up(config, node.id)
         yield before, emptied
     yield config, config
+
+
+def _caught_up(config: Config, node: NodeId) -> Config:
+    """Assume that the node's replicas are online and in sync, because its turn does not end before that."""
+    running = {group.id for group in wanted_groups(config, config.nodes[node]) if not group.waiting}
+    for primary in [resource for resource in config.resources.values() if is_leadership(config, resource)]:
+        started = [
+            replace(replica, state=ResourceState.ONLINE)
+            for replica in replicas_of(config, primary)
+            if replica.persistent_state and replica.group in running
+        ]
+        if not started:
+            continue
+        config = with_resources(config, started)
+        attributes = dict(config.nodes[node].transient_attributes)
+        attributes.pop(member_attribute(primary.id), None)  # The replica's report from before its turn.
+        config = with_node(config, replace(config.nodes[node], transient_attributes=attributes))
+        has_sync_set = bool(primary.in_step) and not uses_scores(config, primary)
+        if has_sync_set and not keeps_up(config, primary, node) and node not in exclusions(config, primary):
+            config = with_resources(config, [replace(primary, in_step=tuple(sorted((*primary.in_step, node))))])
+    return config
 
 
 def _after(config: Config, updates: Iterable[Update], now_ms: int) -> Config:
