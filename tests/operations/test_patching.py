@@ -487,5 +487,5 @@ def test_the_commands(world, tmp_path):
         assert "\x1b" not in failed
         assert "<b>no</b>" in cluster("patch", "--force", "--wait", status=1)
         assert "<b>no</b>" in cluster("patch", "wait", status=1)
-        assert "No node was left paused" in cluster("patch", "/report")
+        assert "No node stays paused" in cluster("patch", "/report")
         assert json.loads(cluster("patch", "report", "-o", "json"))["nodes"][0]["outcome"] == "failed"

@@ -6,7 +6,7 @@ a group that is being deployed, because it would reach instances untested, and a
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from clussvc import api
@@ -17,7 +17,6 @@ from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 from clussvc.state import updates
-from clussvc.state.apply.operations import lock_refusal
 from clussvc.state.resources.known_types import type_of
 from clussvc.state.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
 
@@ -38,6 +37,29 @@ _CONFIGURING = (
 )
 
 
+def conflict_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
+    """Refuse locks that a running operation holds, with the commands for that operation.
+
+    ``apply`` refuses only the loser of a race. It stores its text, which therefore has no commands.
+    """
+    holder = find_holder(config.operations, locks)
+    if holder is None:
+        return None
+    operation, lock = holder
+    return Report.of(
+        "operation-conflict",
+        Win32.BUSY,
+        "Operation {number} ({description}), started by {author}, has locked {lock}. Wait for it with '{wait}', or "
+        "cancel it with '{cancel}'.{unchanged}",
+        number=operation.number,
+        description=operation.description,
+        author=operation.author.who,
+        lock=lock.title,
+        wait=command("operation", "wait", str(operation.number)),
+        cancel=command("operation", "cancel", str(operation.number)),
+    )
+
+
 def locked_name_refusal(config: Config, update: Update, own_operation: int) -> Report | None:
     """Refuse to delete or rename a locked group or one of its resources, except for the operation with the lock."""
     others = tuple(operation for operation in running(config.operations) if operation.number != own_operation)
@@ -47,7 +69,7 @@ def locked_name_refusal(config: Config, update: Update, own_operation: int) -> R
     locks = [lock for deletion in deletions for lock in _objects_of(config, deletion)]
     for rename in (part for part in flattened(update) if isinstance(part, updates.Rename)):
         locks += _configured_groups(config, rename)
-    return lock_refusal(replace(config, operations=others), locks)
+    return conflict_refusal(replace(config, operations=others), locks)
 
 
 def deployment_refusal(config: Config, update: Update, own_operation: int) -> Report | None:

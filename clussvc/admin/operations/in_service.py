@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from clussvc import api
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.deploy_tokens import caller_of_steps
+from clussvc.admin.checks.locks import conflict_refusal
 from clussvc.admin.packages import scope
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.admin.serving.admission import LARGE_WORK
@@ -28,7 +29,6 @@ from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Pro
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.state.apply.operations import lock_refusal
 from clussvc.state.updates import Batch, SaveOperation, Update
 from clussvc.system.syscalls import wall_ms
 
@@ -95,7 +95,7 @@ class HandlerConnection:
 
     def require_free(self, lock: Lock) -> None:
         """Raise Failed if a running operation has the lock."""
-        if refusal := lock_refusal(self._access.config(), [lock]):
+        if refusal := conflict_refusal(self._access.config(), [lock]):
             raise Failed(refusal.status, refusal.message, refusal.code)
 
     def _invoke(self, request: Query[Any] | Change, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -14,9 +14,10 @@ from clussvc.groups.patching.checks import service_obstacles
 from clussvc.groups.patching.moves import is_left_over
 from clussvc.model.config import Config
 from clussvc.model.objects.nodes import Node
-from clussvc.model.operations import Operation, running
+from clussvc.model.operations import CANCELLED, Operation, running
 from clussvc.model.patching.runs import due_window, patch_runs
 from clussvc.model.patching.schedule import Window
+from clussvc.model.patching.sentences import listed
 from clussvc.model.patching.settings import patch_schedule
 from clussvc.model.patching.stored_report import NodeRow, Outcome, read_report, row_to_json
 from clussvc.model.problems import Problem
@@ -42,11 +43,23 @@ def patch_report(run: Operation) -> PatchReport:
         "progress": progress.lines[-1] if progress.lines and not run.ended else "",
         "nodes": [_public_row(run, row) for row in stored.nodes],
         "groups": dict(stored.groups),
-        "error": progress.error.message if progress.error else "",
+        "error": _error(run, stored.nodes),
         "remedy": progress.left_behind or stored.remedy,
         "output": stored.output,
         "shortened": stored.shortened,
     }
+
+
+def _error(run: Operation, rows: Sequence[NodeRow]) -> str:
+    """Return why the run has stopped. The stored text of a cancellation names all nodes, even the patched ones."""
+    error = run.progress.error
+    if error is None:
+        return ""
+    if error.code != CANCELLED or not run.cancelled_by:
+        return error.message
+    cancelled = f"Patch run {run.number} was cancelled by {run.cancelled_by}."
+    unfinished = [row.node for row in rows if not row.outcome.is_done]
+    return f"{cancelled} Unfinished: {listed(unfinished)}." if unfinished and run.ended else cancelled
 
 
 def _public_row(run: Operation, row: NodeRow) -> PatchedNode:

@@ -64,7 +64,13 @@ def plan_of(session: Session, start: Start) -> OperationPreview:
 
 
 def follow(
-    session: Session, start: Start, limit_s: float | None, *, in_client: bool = False, until: Until | None = None
+    session: Session,
+    start: Start,
+    limit_s: float | None,
+    *,
+    in_client: bool = False,
+    until: Until | None = None,
+    show: Callable[[str], None] | None = None,
 ) -> OperationRow:
     """Start an operation, show its progress, and return its row, even if it has failed."""
     from clussvc.admin.operations import client
@@ -90,7 +96,7 @@ def follow(
             request_id=session.request,
             limit_s=limit_s,
             in_client=in_client,
-            show=session.progress,
+            show=show or session.progress,
             started=started,
             until=is_enough,
         )

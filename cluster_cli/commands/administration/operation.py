@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -106,6 +107,11 @@ def cancel(session: Session, number: int) -> Screen:
     A second cancellation ends the rollback's wait for a node. For an operation that has ended, this dismisses the
     problem about what it has left behind.
     """
+    return cancel_and_follow(session, number, show=lambda _: None)
+
+
+def cancel_and_follow(session: Session, number: int, *, show: Callable[[str], None]) -> Screen:
+    """Cancel an operation, and pass its current step and all later ones to ``show``."""
     row = session.call(api.operation.show(number))
     way_out = f"If it is stuck, see: cluster operation abandon {number} --dry-run"
     try:
@@ -118,8 +124,14 @@ def cancel(session: Session, number: int) -> Screen:
     if row["ended"]:
         return Screen(text=f"Operation {number} is no longer reported as a problem.", data=row)
     session.operation_is_cancelled(number)
+    show(f"Cancelling operation {number}...")
+    earlier_count = row["line_count"]
     row = session.call(api.operation.wait(number, 1_000, row["version"]))
-    row = client.follow(session.client, row, limit_s=session.limit_s(), show=lambda _: None)
+    shown_count = max(0, row["line_count"] - earlier_count) + 1
+    recent = row.copy()
+    recent["lines"] = row["lines"][-shown_count:]
+    latest = client.follow(session.client, recent, limit_s=session.limit_s(), show=show)
+    row = row if latest is recent else latest
     if not row["ended"]:
         failure = f"Operation {number} is still rolling back. {way_out}"
         return replace(_details(session, row), status=STATUS_PENDING, failure=failure)

@@ -32,7 +32,7 @@ def _end_early(patch: PatchRun, *, is_cancelled: bool) -> None:
     remedy = ""
     if patch.node:
         left = _restore_service(patch, is_cancelled=is_cancelled)
-        remedy = f"{left or 'No node was left paused.'} {_how_to_continue(patch)}".strip()
+        remedy = f"{left or 'No node stays paused because of this run.'} {_how_to_continue(patch)}".strip()
     elif is_scheduled:
         remedy = f"To patch now: {command('patch')}"
     # Nobody watches a scheduled run, so status must report its failure.

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
@@ -26,6 +28,7 @@ from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, UsageError
 from cluster_cli.commands.administration import operation
 from cluster_cli.commands.rollouts.patching import screens as patching
+from cluster_cli.output.terminal import is_terminal
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
@@ -109,9 +112,16 @@ def cancel(session: Session) -> Screen:
     latest = session.call(api.patch.status())["last_run"]
     if latest is None or latest["ended_ms"]:
         raise CommandFailed(Win32.INVALID_STATE, "No patch run is running.", "operation-ended")
-    cancelled = operation.cancel(session, latest["operation"])
+    cancelled = operation.cancel_and_follow(session, latest["operation"], show=partial(_show_step, session))
     run_report = session.call(api.patch.report(latest["operation"]))
     return replace(cancelled, text=patching.report(session, run_report, with_error=True), data=run_report)
+
+
+def _show_step(session: Session, line: str) -> None:
+    """Show a step of a run. Without a terminal there is no progress line, so each step gets a line of its own."""
+    if line.endswith("...") and session.linux and not is_terminal(sys.stderr):
+        line = line.removesuffix("..")
+    session.progress(line)
 
 
 def _node_names(given: Sequence[str]) -> list[str] | None:
@@ -141,7 +151,8 @@ def _follow(session: Session, start: Start) -> Screen:
             session.progress("If this session is lost, the run continues. Follow it from any node: cluster patch wait")
         return False
 
-    return _outcome(session, operations.follow(session, start, session.limit_s(), until=announce))
+    row = operations.follow(session, start, session.limit_s(), until=announce, show=partial(_show_step, session))
+    return _outcome(session, row)
 
 
 @query("patch wait")
@@ -163,7 +174,7 @@ def wait(session: Session, timeout_s: int | None) -> Screen:
         pending = _pending_start(session)
     left_s = None if limit_s is None else max(0.0, began_s + limit_s - time.monotonic())
     row = session.call(api.operation.show(session.call(api.patch.report())["operation"]))
-    return _outcome(session, client.follow(session.client, row, limit_s=left_s, show=session.progress))
+    return _outcome(session, client.follow(session.client, row, limit_s=left_s, show=partial(_show_step, session)))
 
 
 def _pending_start(session: Session) -> str:
@@ -200,7 +211,12 @@ def report(session: Session, number: int | None) -> Screen:
 def show(session: Session) -> Screen:
     """Show the stored settings, the next window and the outcome of the latest run."""
     status = session.call(api.patch.status())
-    return Screen(text=patching.status(session, status), data=status)
+    latest = status["last_run"]
+    overrides: object = {}
+    if latest is not None and not latest["ended_ms"]:
+        overrides = session.call(api.operation.show(latest["operation"]))["arguments"].get("settings", {})
+    text = patching.status(session, status, overrides if isinstance(overrides, dict) else None)
+    return Screen(text=text, data=status)
 
 
 @change("patch set")

@@ -66,19 +66,28 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
     return "\n".join([*lines, *map(screen.printable, details)])
 
 
-def status(session: Session, patching: PatchStatus) -> str:
-    """Show the settings, the next window and the latest run."""
+def status(session: Session, patching: PatchStatus, overrides: Mapping[str, str] | None) -> str:
+    """Show the settings, the next window and the latest run.
+
+    ``overrides`` has the options of the run that is under way. It is None if they were not kept.
+    """
     settings = patching["settings"] | {"PatchCommand": patching["settings"]["PatchCommand"] or "(apt, dnf or zypper)"}
+    settings |= {name: f"{text or 'the default'} (only in this run)" for name, text in (overrides or {}).items()}
     window = patching["next_window"]
     due = patching["due_window"]
     run = patching["last_run"]
     left = patching.get("continuation")
+    current = run if run and not run["ended_ms"] else None
+    turns = [f"{row['node']} {row['outcome']}" for row in current["nodes"]] if current else []
     facts = [
         *settings.items(),
         ("Waiting to start", due and f"the run of {due['start']}, until {due['end']}"),
         ("Blocked, because", patching["obstacle"] or None),
         ("Next window", f"{window['start']} to {window['end']}" if window else "none"),
         ("Latest run", _headline(run) if run else "none"),
+        ("Its options", "too long to show; the settings above are the stored ones" if overrides is None else None),
+        ("Nodes", ", ".join(turns) or None),
+        ("Current step", screen.printable(current["progress"]) if current and current["progress"] else None),
         ("Unfinished", left and f"{', '.join(left['nodes'])}. To continue: cluster patch continue"),
     ]
     return "\n".join(layout.facts(facts, session.paint))
