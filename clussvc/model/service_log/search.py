@@ -14,13 +14,18 @@ LOG_LEVELS: Final = ("debug", "info", "warning", "error", "critical")
 
 _VERBATIM: Final = re.compile(r"""[^*"'\\\x00-\x20\x7f-\U0010ffff]+""")
 """Characters that neither masking nor quoting adds to a line or changes."""
+_TERM: Final = re.compile(r'"([^"]+)"(?!\S)|(\S+)')
+"""A phrase in double quotes, or a word. Quotes inside a word, as in ``name="a"``, are searched for."""
 
 
 class TextSearch:
-    """Selects the texts that contain every word of a search, in any case and any order."""
+    """Selects the texts that contain every word of a search, in any case and any order.
+
+    Words in double quotes are one phrase, which counts as a single word.
+    """
 
     def __init__(self, text: str) -> None:
-        self.words = tuple(dict.fromkeys(text.lower().split()))
+        self.words = tuple(dict.fromkeys(phrase or word for phrase, word in _TERM.findall(text.lower())))
 
     def matches(self, text: str) -> bool:
         """Return whether a text matches. It must be masked already, or the result would confirm a guessed secret."""

@@ -81,6 +81,15 @@ def test_the_service_log_is_searched_on_the_nodes_in_both_files(nodes):
     assert 83 == len(numbers(nodes, "--since", "0"))
 
 
+def test_words_in_double_quotes_are_one_phrase(nodes):
+    nodes.log("NODE1", 0, ['n=1 message="There is no user www"', 'n=2 message="user on NODE3"'])
+
+    assert [1, 2] == numbers(nodes, "--search", "no user")
+    assert [1] == numbers(nodes, "--search", '"NO user"') == numbers(nodes, "--search", 'www "no user" "there is"')
+    assert [] == numbers(nodes, "--search", '"user no"')
+    assert [2] == numbers(nodes, "--search", 'message="user on NODE3"')
+
+
 @pytest.mark.parametrize("newest", [False, True])
 def test_pages_neither_lose_nor_repeat_a_line_when_the_log_is_rotated(nodes, client, newest):
     nodes.log("NODE1", 0, [f"n={number} {'x' * (number * 37 % 450)}" for number in range(40)])

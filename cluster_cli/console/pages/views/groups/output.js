@@ -16,7 +16,7 @@ const TONES = { warning: "warn", error: "bad", cluster: "marker" };
 const lineText = (line) => `${stamp(line.at_ms)} ${line.node} ${line.resource}: ${line.text}\n`;
 
 export class OutputCard {
-  search = h("input", { type: "search", maxlength: 200, placeholder: "Words that a line must contain" });
+  search = h("input", { type: "search", maxlength: 200, placeholder: 'Words, or "a phrase"' });
   resource = h("select");
   footer = h("p.card-footer");
   follow = h("input", { checked: true });

@@ -7,7 +7,9 @@ export const LINES_SHOWN = 1_000;
 export const LINES_SAVED = 50_000;
 
 export const stamp = (ms) => new Date(ms).toISOString().slice(0, 23).replace("T", " ");
-export const wordsOf = (input) => input.value.split(/\s+/).filter(Boolean);
+// Words in double quotes are one phrase, as in clussvc/model/service_log/search.py.
+const TERM = /"([^"]+)"(?!\S)|\S+/g;
+export const wordsOf = (input) => [...input.value.matchAll(TERM)].map(([word, phrase]) => phrase ?? word);
 export const missingNotes = (missing) => Object.entries(missing).map(([node, why]) => `Lines from ${node} are missing: ${why}.`);
 
 export function countText(count, isCut) {

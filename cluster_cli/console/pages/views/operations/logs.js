@@ -60,7 +60,7 @@ function resumeTime(lines, readMs) {
 }
 
 class LogView {
-  search = h("input", { type: "search", maxlength: 200, placeholder: "Words that a line must contain" });
+  search = h("input", { type: "search", maxlength: 200, placeholder: 'Words, or "a phrase"' });
   level = choice(LEVELS, "info");
   follow = h("input", { checked: true });
   problems = h("div");
