@@ -12,6 +12,8 @@ from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name
 from clussvc.setup.node_config import NodeConfig
 
+_ADDING_NODES = "Then, to add another node, run here: cluster node add NAME"
+
 
 def _node_config(
     options: argparse.Namespace, addresses: tuple[str, ...], *, cluster: str = "", cluster_id: str = ""
@@ -70,6 +72,8 @@ def create_node(options: argparse.Namespace) -> int:
         print(*advice_for_new_cluster(is_virtual=is_virtual()), sep="\n")
     print("Start the service of this node with:")
     print(f"  {_start_command(options.config)}")
+    if quorum.kind is not QuorumKind.LOCAL:
+        print(_ADDING_NODES)
     return 0
 
 
@@ -101,6 +105,7 @@ def join_node(options: argparse.Namespace) -> int:
         f"{joined.node} is admitted to the cluster {joined.cluster} as node {joined.node_id}. Start its service with:"
     )
     print(f"  {_start_command(options.config)}")
+    print(_ADDING_NODES)
     return 0
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Sequence
 
 from clussvc import api
@@ -23,6 +24,7 @@ from cluster_cli.remote.survey import Survey, survey
 
 UP_WITHIN_S = 120.0
 SUBNETS_WITHIN_S = 30.0
+_ADD_MANUALLY = "'cluster node add NAME', which prints the command that the new machine joins with"
 
 
 def create(
@@ -49,7 +51,8 @@ def create(
             " delete the directory."
         )
         raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
-    found = _validated(session, hosts, port, profile, name)
+    without_ssh = f"run 'cluster create {shlex.quote(name)} --address IP' on the first machine, then {_ADD_MANUALLY}"
+    found = _validated(session, hosts, port, profile, name, without_ssh)
     if cluster_address:
         _require_unused(found, str(parse_cluster_address(cluster_address).ip))
     (first, host), *others = found.hosts.items()
@@ -97,7 +100,8 @@ def add(session: Session, hosts: Sequence[str], port: str | None, profile: str |
             "The cluster's subnets are not known; add the machines with 'cluster join'.",
             "bad-argument",
         )
-    found = _validated(session, hosts, port, profile, session.call(api.cluster.version())["cluster"], subnets)
+    cluster = session.call(api.cluster.version())["cluster"]
+    found = _validated(session, hosts, port, profile, cluster, f"run {_ADD_MANUALLY}", subnets)
     if len(found.networks) != len(subnets):
         raise CommandFailed(
             Win32.INVALID_PARAMETER,
@@ -118,10 +122,16 @@ def _validated(
     port: str | None,
     profile: str | None,
     cluster: str,
+    without_ssh: str,
     subnets: tuple[str, ...] = (),
 ) -> Survey:
     session.progress("Validating the machines...")
-    found = survey(hosts, port, profile, cluster, subnets)
+    try:
+        found = survey(hosts, port, profile, cluster, subnets)
+    except CommandFailed as failed:
+        if failed.report.code != "machine-failed":
+            raise
+        raise _with_advice(failed, f"Nothing was done. Without ssh, {without_ssh}.") from failed
     text = "\n".join(validate.lines([each for each in found.findings if each["level"] != Level.PASS]))
     if any(each["level"] == Level.FAIL for each in found.findings):
         raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
