@@ -25,6 +25,8 @@ KEYWORDS_MAX: Final = 3
 _USUAL_SUBJECTS: Final = ("group", "resource", "node", "config", *DATABASES)
 _REPEATED_KINDS: Final = ("group", "resource", "node", "network", "device", "object", "type", "template", "name")
 """The kinds of arguments that a suggestion repeats. Other words may be secrets."""
+_OPTIONS_WITHOUT_TARGET: Final = ("--help", "-h", "--dry-run", "--force", "--wait", "--yes", "-y")
+"""Options that cannot stand for an argument."""
 
 
 def leading_words(args: Sequence[str]) -> list[str]:
@@ -49,33 +51,39 @@ def commands_meant(args: Sequence[str]) -> list[str]:
     if not words:
         return []
     corrected = _corrected(words)
+    options = args[len(leading_words(args)) :]
     meant = (
-        with_subject_and_verb(corrected)
-        or _for_task(corrected)
-        or _for_lone_verb(corrected)
-        or _for_lone_subject(corrected)
+        with_subject_and_verb(corrected, options)
+        or _for_task(corrected, options)
+        or _for_lone_verb(corrected, options)
+        or _for_lone_subject(corrected, options)
     )
     return [*dict.fromkeys(meant)][:SUGGESTIONS_MAX]
 
 
-def with_subject_and_verb(words: Sequence[str]) -> list[str]:
+def with_subject_and_verb(words: Sequence[str], options: Sequence[str]) -> list[str]:
     """Return the commands whose subject and verb are both among the first words."""
     for subject_at, verb_at in itertools.permutations(range(min(len(words), KEYWORDS_MAX)), 2):
         commands = [_command_of(subject, words[verb_at]) for subject in _subjects_of(words[subject_at])]
         if any(commands):
             names = _without(words, subject_at, verb_at)
-            return [command_line(command.path, names) for command in commands if command]
+            template = words[subject_at].removesuffix("s")
+            creates = words[verb_at] in ("create", *vocabulary.VERBS["create"].split())
+            if creates and template in vocabulary.TEMPLATES:
+                creation = command_line(("group", "create"), names, options)
+                return [f"{creation} --template {template}", f"template show {template}"]
+            return [command_line(command.path, names, options) for command in commands if command]
     return []
 
 
-def _for_task(words: Sequence[str]) -> list[str]:
+def _for_task(words: Sequence[str], options: Sequence[str]) -> list[str]:
     for position, word in enumerate(words[:KEYWORDS_MAX]):
         for alternatives in _listed_under(word, vocabulary.TASKS):
-            return _lines_of(alternatives, _names(words, position))
+            return _lines_of(alternatives, _names(words, position), options)
     return []
 
 
-def _for_lone_verb(words: Sequence[str]) -> list[str]:
+def _for_lone_verb(words: Sequence[str], options: Sequence[str]) -> list[str]:
     """Return the commands of other subjects with a verb of the line, and for the same kind of object if it has one."""
     whole_command = commands_of(words[0]).get((words[0],))
     if words[0] in vocabulary.WITHOUT_VERB or (whole_command and words[0] not in ("start", "stop")):
@@ -91,25 +99,25 @@ def _for_lone_verb(words: Sequence[str]) -> list[str]:
         if names:
             commands = [command for command in commands if _first_kind(command)] or commands
         if commands:
-            return [command_line(command.path, names) for command in commands]
+            return [command_line(command.path, names, options) for command in commands]
     return []
 
 
-def _for_lone_subject(words: Sequence[str]) -> list[str]:
+def _for_lone_subject(words: Sequence[str], options: Sequence[str]) -> list[str]:
     for position, word in enumerate(words[:2]):
         alternatives = vocabulary.WITHOUT_VERB.get(aliases.subject_of(word))
         if alternatives and words[1:]:
-            return _lines_of(alternatives, _names(words, position))
+            return _lines_of(alternatives, _names(words, position), options)
     for position, word in enumerate(words[:2]):
         if subjects := _subjects_of(word):
-            return [_overview(subject, _without(words, position)) for subject in subjects]
+            return [_overview(subject, _without(words, position), options) for subject in subjects]
     return []
 
 
-def _overview(subject: str, names: Sequence[str]) -> str:
+def _overview(subject: str, names: Sequence[str], options: Sequence[str]) -> str:
     """Return the subject's only command, the one that shows the named object, or else its help."""
     if (subject,) in commands_of(subject):
-        return command_line((subject,), names)
+        return command_line((subject,), names, options)
     query = _command_of(subject, "show")
     is_name = bool(names) and not is_keyword(names[0]) and not (names[1:] and names[0].islower())
     if query and _first_kind(query) and is_name:
@@ -117,31 +125,43 @@ def _overview(subject: str, names: Sequence[str]) -> str:
     return f"{subject} --help"
 
 
-def command_line(path: Sequence[str], names: Sequence[str]) -> str:
-    """Return a command with these names as its arguments, and with placeholders for what else it requires."""
+def command_line(path: Sequence[str], names: Sequence[str], options: Sequence[str] = ()) -> str:
+    """Return a command with these names as its arguments, and with placeholders for what else it requires.
+
+    ``options`` is the typed line from its first option on. A word or option that is not repeated may have been meant as
+    an optional argument, such as the target of a move, so that argument gets a placeholder too.
+    """
     command = commands_of(path[0])[*path]
     words, unused = [*path], [*names]
+    drops_options = any(word not in _OPTIONS_WITHOUT_TARGET for word in options)
     for argument in (parameter for parameter in command.parameters if not parameter.flags):
         if unused and _can_be(argument, unused[0]):
             words.append(shlex.quote(unused.pop(0)))
-        elif argument.required:
-            words.append("NAME=VALUE" if _kind(argument) == "name=value" else argument.name.upper())
-            del unused[:1]
-        elif unused and argument.many:
+        elif unused and argument.many and not argument.required:
             words.append("...")
             break
+        elif argument.required or ((unused or drops_options) and _selects_target(command, argument)):
+            words.append("NAME=VALUE" if _kind(argument) == "name=value" else argument.name.upper())
+            del unused[:1]
     for option in (parameter for parameter in command.parameters if parameter.flags and parameter.required):
         words += [option.flags[0], _kind(option).upper()]
+    if "--dry-run" in options and command.effect == "change":
+        words.append("--dry-run")
     return " ".join(words)
 
 
-def _lines_of(alternatives: str, names: Sequence[str]) -> list[str]:
+def _selects_target(command: Command, argument: Parameter) -> bool:
+    """Return whether omitting an optional argument changes what a command does, or which object it shows."""
+    return command.effect == "change" or _kind(argument) in _REPEATED_KINDS
+
+
+def _lines_of(alternatives: str, names: Sequence[str], options: Sequence[str]) -> list[str]:
     """Return the commands of a vocabulary entry, in which ``{}`` stands for the line's first name."""
     name = shlex.quote(names[0]) if names and "=" not in names[0] else "NAME"
     lines = []
     for text in alternatives.split("|"):
         path = tuple(text.split())
-        lines.append(command_line(path, names) if path in commands_of(path[0]) else text.format(name))
+        lines.append(command_line(path, names, options) if path in commands_of(path[0]) else text.format(name))
     return lines
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Collection, Sequence
 
 from clussvc.model.reports import Report
 from clussvc.plugin.commands.declaration import Command
@@ -30,7 +31,7 @@ def of_unknown_cluster(words: Sequence[str]) -> str:
     names = guesses.leading_words(words)
     if not names or not names[0].replace("-", "").isalpha():
         return ""
-    meant = guesses.commands_meant(names if guesses.is_keyword(names[0]) else names[:1])
+    meant = guesses.commands_meant(words if guesses.is_keyword(names[0]) else names[:1])
     if names[1:] and not meant:
         return ""
     return _with_advice(f"There is no command or cluster {names[0]!r}", meant)
@@ -50,23 +51,30 @@ def for_extra_arguments(args: Sequence[str]) -> str:
     """Return the advice for a command with too many arguments, if one of them is a subject."""
     words = guesses.leading_words(args)
     is_verb_first = bool(words) and split_words(args).path != tuple(words[:2])
-    return _question(guesses.with_subject_and_verb(words)) if is_verb_first else ""
+    return _question(guesses.with_subject_and_verb(words, args[len(words) :])) if is_verb_first else ""
 
 
-def of_namesake(command: Command, names: Sequence[str], report: Report) -> str:
+def of_namesake(command: Command, names: Sequence[str], options: Sequence[str], report: Report) -> str:
     """Return the error for a command whose first name is that of another kind of object, which has that verb too."""
     kind = report.fields.get("other")
     if not kind or report.fields.get("name") not in names[:1]:
         return ""
     verb = aliases.verb_of(kind, command.path[-1])
-    if not verb:
+    if (kind, command.path[-1]) == ("node", "logs"):
+        meant = f"log show --node {shlex.quote(names[0])}"
+    elif verb:
+        meant = guesses.command_line((kind, verb), names, options)
+    else:
         return ""
     problem = f"There is no {report.fields['kind']} {names[0]!r}, but there is a {kind} with that name"
-    return _with_advice(problem, [guesses.command_line((kind, verb), names)])
+    return _with_advice(problem, [meant])
 
 
-def for_unknown_option(name: str) -> str:
-    """Return the advice for an option that other programs have, or an empty string."""
+def for_unknown_option(name: str, known: Collection[str]) -> str:
+    """Return the advice for an option that other programs have, or an empty string. ``known`` are the command's."""
+    for option, synonyms in vocabulary.OPTION_SYNONYMS.items():
+        if option in known and name in synonyms.split():
+            return f"Did you mean '{option}'?"
     return next((advice for names, advice in vocabulary.OPTIONS.items() if name in names.split()), "")
 
 

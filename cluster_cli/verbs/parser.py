@@ -37,7 +37,14 @@ class Parser(click.Command):
         from cluster_cli.verbs import mistakes
 
         values = (ctx.params[parameter.name] for parameter in self.declared.parameters if not parameter.flags)
-        return mistakes.of_namesake(self.declared, [value for value in values if isinstance(value, str)], report)
+        names = [value for value in values if isinstance(value, str)]
+        options = [
+            option.opts[0]
+            for option in self.params
+            if isinstance(option, click.Option)
+            and ctx.get_parameter_source(option.name or "") is click.core.ParameterSource.COMMANDLINE
+        ]
+        return mistakes.of_namesake(self.declared, names, options, report)
 
 
 class _Type(click.types.StringParamType):

@@ -158,7 +158,7 @@ def _run(line: Line, args: Sequence[str]) -> int:
     try:
         return int(line.command.main(words, name, standalone_mode=False, **settings))
     except click.ClickException as problem:
-        return _refuse(f"{_usage_error(problem, args)} See '{name} --help'.", args)
+        return _refuse(f"{_usage_error(problem, line.command, args)} See '{name} --help'.", args)
     except UsageError as problem:
         return _refuse(f"{problem} See '{name} --help'.", args)
     except click.Abort:
@@ -166,16 +166,26 @@ def _run(line: Line, args: Sequence[str]) -> int:
         return ExitCode.INTERRUPTED
 
 
-def _usage_error(problem: click.ClickException, args: Sequence[str]) -> str:
+def _usage_error(problem: click.ClickException, command: click.Command, args: Sequence[str]) -> str:
     from clussvc.model.security.secrets import masked_text
     from cluster_cli.verbs import mistakes
 
-    if isinstance(problem, click.NoSuchOption) and (advice := mistakes.for_unknown_option(problem.option_name)):
-        return f"No such option '{problem.option_name}'. {advice}"
+    if isinstance(problem, click.NoSuchOption):
+        advice = mistakes.for_unknown_option(problem.option_name, _options_of(command))
+        if advice:
+            return f"No such option '{problem.option_name}'. {advice}"
     message = problem.format_message().replace("\n\t", " ")  # click lists choices on separate lines.
     message += "" if message.endswith((".", "?", "?)")) else "."
     advice = mistakes.for_extra_arguments(args) if type(problem) is click.UsageError else ""
     return masked_text(f"{message} {advice}".rstrip())
+
+
+def _options_of(command: click.Command) -> set[str]:
+    """Return the options of a command. A subject has those of the queries whose verb can be omitted."""
+    commands = [command]
+    if isinstance(command, click.Group):
+        commands = [query for verb, query in command.commands.items() if verb in ("show", "list")]
+    return {name for query in commands for parameter in query.params for name in parameter.opts}
 
 
 def _refuse(message: str, words: Sequence[str]) -> ExitCode:

@@ -105,8 +105,28 @@ WITHOUT_VERB: Final = {
 }
 """The commands for a subject that is followed by a name, or by a verb that it lacks. ``{}`` is that name."""
 
+TEMPLATES: Final = ("farm",)
+"""The synonyms in :data:`NOUNS` for objects that are created with the template of that name."""
+
 FILLERS: Final = ("to", "with", "then", "prefers")
 """Words between names, as in ``move WEB to NODE2``."""
+
+OPTION_SYNONYMS: Final = {
+    "--search": "--grep -g --filter --match --contains",
+    "--follow": "--watch -w",
+    "--since": "--after --from -S",
+    "--until": "--before -U",
+    "--level": "--priority -p --severity",
+    "--lines": "--limit --last",
+    "--limit": "--lines --tail",
+    "--node": "--host --member --machine --on",
+    "--on": "--node --host --member",
+    "--hosts": "--nodes --host",
+    "--nodes": "--hosts --node",
+    "--address": "--ip --addr --advertise-addr",
+    "--dry-run": "--check --noop --simulate --what-if --whatif",
+}
+"""The names that other programs have for an option. They apply to a command that has the option."""
 
 OPTIONS: Final = {
     "--yes -y": "This syntax never asks; a risky change needs --force.",

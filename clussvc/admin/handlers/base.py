@@ -347,17 +347,17 @@ class Handler:
         """Return the group with that name."""
         found = resolve_name(name, self.config.group_named, self.config.groups.values())
         if found is None:
-            raise Refused(self._with_namesake(reports.group_not_found(name), "group", name))
+            raise Refused(self.with_namesake(reports.group_not_found(name), "group", name))
         return found
 
     def resource(self, name: str) -> Resource:
         """Return the resource with that name."""
         found = resolve_name(name, self.config.resource_named, self.config.resources.values())
         if found is None:
-            raise Refused(self._with_namesake(reports.resource_not_found(name), "resource", name))
+            raise Refused(self.with_namesake(reports.resource_not_found(name), "resource", name))
         return found
 
-    def _with_namesake(self, missing: Report, kind: str, name: str) -> Report:
+    def with_namesake(self, missing: Report, kind: str, name: str) -> Report:
         """Return the report on a missing object, and point to an object of another kind that has that name."""
         config = self.config
         lookups = {"group": config.group_named, "resource": config.resource_named, "node": config.node_named}

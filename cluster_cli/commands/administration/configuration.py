@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -50,9 +51,20 @@ def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
     # Programs and the cluster.exe syntax get the stored names of resource types, and numbers without units.
     aliases = session.linux and not (session.json and file in (None, "", "-"))
     document = session.call(api.configuration.export(defaults=not no_defaults, aliases=aliases))
+    if session.linux and file and file != "-":
+        _refuse_group_as_file(file, document.get("groups", ()))
     if aliases:
         document = with_duration_units(document, _private_quantities(session))
     return _write(file, "The configuration", document, documents.to_yaml(document), session)
+
+
+def _refuse_group_as_file(file: str, groups: Iterable[str]) -> None:
+    """Raise UsageError if the name of an export's file was probably meant to select a group."""
+    if file.casefold() in map(str.casefold, groups):
+        raise UsageError(
+            f"{file} is a group, but this command writes the whole configuration to a file. For the group's settings,"
+            f" run 'cluster group get {shlex.quote(file)}'; for a file of that name, give {shlex.quote(f'./{file}')}."
+        )
 
 
 def group_as_yaml(session: Session, group: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ipaddress
 import os
 import socket
 import subprocess
@@ -110,10 +111,23 @@ def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None,
     """
     if ssh and (valid_for or address):
         raise UsageError(f"{'--valid-for' if valid_for else '--address'} cannot be combined with --ssh.")
+    if not ssh and not address and (ip := next(filter(_is_ip_address, name), None)):
+        raise UsageError(
+            f"{ip} is an IP address, not a node's name. Run 'cluster node add NAME --address {ip}', or"
+            f" 'cluster node add {ip} --ssh' to set the machine up over ssh."
+        )
     common.wait_for_membership(session)
     if ssh:
         return commands.setup.add_over_ssh(session, name)
     return commands.setup.join_tokens(session, name, valid_for, address)
+
+
+def _is_ip_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
 
 
 @change("node evict")

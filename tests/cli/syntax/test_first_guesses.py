@@ -56,6 +56,7 @@ set --help -> group set GROUP
 set APP Port=1 -> resource set APP ...
 start APP -> resource start APP
 restart APP -> resource restart APP
+restart APP --dry-run -> resource restart APP --dry-run
 status APP -> resource show APP
 status NODE1 -> node show NODE1
 status --watch -> monitor
@@ -104,7 +105,15 @@ maintenance status -> status
 quorum device add -> quorum set-witness LOCATION
 alert test -> notification test
 switchover -> group move GROUP
-switchover WEB --candidate NODE2 -> group move WEB
+switchover WEB --candidate NODE2 -> group move WEB NODE
+switchover WEB candidate=NODE2 -> group move WEB NODE
+switchover WEB NODE2 --dry-run -> group move WEB NODE2 --dry-run
+postgresql switchover SQL --candidate NODE3 -> group move SQL NODE
+farm create SHOP -> group create SHOP --template farm
+create farm SHOP -> template show farm
+logs NODE1 -> log show --node NODE1
+node add 192.0.2.12 -> node add NAME --address 192.0.2.12
+config export web -> group get web
 failover WEB to NODE2 -> group move WEB NODE2
 group failover -> group move GROUP
 group failover WEB -> group move WEB
@@ -172,6 +181,23 @@ def test_other_guesses_lead_to_the_command_and_change_nothing(web, access):
 
     assert [] == wrong
     assert before == access.config()
+
+
+@pytest.mark.parametrize("command", ["logs WEB", "log show", "events"])
+def test_an_option_of_another_program_leads_to_its_synonym(run, command):
+    assert "Did you mean '--search'?" in run(f"{command} --grep version").stderr
+
+
+def test_a_synonym_that_the_command_lacks_is_not_suggested(run):
+    assert "--search" not in run("group list --grep WEB").stderr
+
+
+def test_an_export_to_the_name_of_a_group_needs_a_path(web, tmp_path):
+    assert "./WEB" in web("config export WEB").stderr
+    assert not (tmp_path / "WEB").exists()
+
+    assert 0 == web("config export ./WEB").exit_code
+    assert (tmp_path / "WEB").exists()
 
 
 def test_every_verb_alone_leads_to_a_command_with_that_verb(run):

@@ -53,7 +53,8 @@ def resources_named(handler: Handler, name: str, *, only_group: bool) -> list[Re
             return [resource]
         if resolve_name(name, config.group_named, config.groups.values()) is None:
             message = Message("There is no resource or group {name!r}. 'cluster resource list' shows them.", name=name)
-            raise Refused(Report(code="resource-not-found", status=Win32.RESOURCE_NOT_FOUND, message=message))
+            missing = Report(code="resource-not-found", status=Win32.RESOURCE_NOT_FOUND, message=message)
+            raise Refused(handler.with_namesake(missing, "resource", name))
     groups = with_replica_groups(config, [handler.group(name).id])
     return [resource for group in groups for resource in config.resources_of(group)]
 
