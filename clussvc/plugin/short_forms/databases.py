@@ -6,7 +6,7 @@ from typing import Final
 
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.draft import Draft, set_default
-from clussvc.admin.document.layout import TYPE, Plain
+from clussvc.admin.document.layout import LEFT_OUT, TYPE, Plain
 from clussvc.admin.document.planner import listed
 from clussvc.admin.document.short_forms import ShortForm
 from clussvc.model.resources.resource_type import TypeDeclaration, stands_for
@@ -31,10 +31,21 @@ def _expand(draft: Draft, group: str, declared: object) -> None:
     for program, info in draft.members(group):
         if not resources or not takes_databases(info):
             continue
-        chosen = listed(set_default(draft.parameters(group, program), DATABASES, resources))
+        kept = _kept_databases(draft, group, program)
+        added = [resource for resource in resources if resource.casefold() not in map(str.casefold, kept)]
+        chosen = listed(set_default(draft.parameters(group, program), DATABASES, [*kept, *added]))
         for resource in resources:
             if resource.casefold() in map(str.casefold, chosen):
                 draft.depend(group, program, resource)
+
+
+def _kept_databases(draft: Draft, group: str, program: str) -> tuple[str, ...]:
+    """Return the databases that a program already has, if the file leaves that program as it is."""
+    existing = draft.config.resource_named(program)
+    if existing is None or DATABASES not in listed(draft.resource_entry(group, program).get(LEFT_OUT, [])):
+        return ()
+    stored = existing.private.get(DATABASES)
+    return stored if isinstance(stored, tuple) else ()
 
 
 def _add_database(draft: Draft, group: str, name: str, value: object) -> str:
