@@ -14,7 +14,16 @@ from clussvc.admin.client import connect
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.console import commands, details, event_list, log_search, next_steps, nlb_control, roles
+from cluster_cli.console import (
+    commands,
+    database_servers,
+    details,
+    event_list,
+    log_search,
+    next_steps,
+    nlb_control,
+    roles,
+)
 from cluster_cli.console.following import Following
 from cluster_cli.console.forms import fields
 from cluster_cli.console.session import PageSession, unknown_request
@@ -74,6 +83,8 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return details.describe(session, kind, name, [*map(str, types)])
             case {"group": str(name)}:
                 return next_steps.with_offers(_group(session, name))
+            case {"database_servers": True}:
+                return database_servers.server_groups(session)
             case {"drawing": "disks"}:
                 return drawings.disks(session.call(api.insight.dependencies()))
             case {"report": str(group)}:
@@ -118,10 +129,11 @@ def _watch(session: Session, index: int, holds_quorum: bool, matching: str) -> d
 
 
 def _group(session: Session, name: str) -> dict[str, Any]:
-    """Return a group's health, with a drawing of its dependencies."""
+    """Return a group's health, with a drawing of its dependencies, and the port of its database server."""
     group = session.call(api.group.health(name))
     rows = [
         {**each, "state": each["observed"], "needs": [*each["depends_on"], *each.get("implied_dependencies", ())]}
         for each in group["resources"]
     ]
-    return {**group, "drawing": drawings.dependencies(rows)}
+    port = database_servers.server_port(session, group)
+    return {**group, "drawing": drawings.dependencies(rows), "database_port": port}

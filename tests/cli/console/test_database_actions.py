@@ -71,3 +71,37 @@ def test_restore_tests_are_set_up_and_their_results_shown(console, page, word):
     if word == "postgresql":
         expect_text(page, re.compile("Replay lag.*NODE1"), ".card:has(h2:text('PostgreSQL servers'))")
     browser.check_accessibility(page)
+
+
+def add_database(page, name):
+    choose(page, "APP", "Add a database")
+    expect(page.get_by_label("Server group").locator("option")).to_have_text(["SQL"])
+    page.get_by_label("Database name").fill(name)
+    browser.save(page, "Deploy")
+    expect_text(page, f"APP Database {name}")
+    expect_text(page, "Add a database to APP: done", "#toasts")
+
+
+def test_an_application_gets_databases_and_keeps_the_earlier_ones(console, page, word):
+    console.command("group", "APP", "/prop", "MinHealthyTime=0")
+    console.command("group", "SQL", "/online")
+    port = {"postgresql": 5432, "mariadb": 3306}[word]
+    expect_text(page, re.compile(f"10.0.0.60.*Port{port}.*Add a database"), ".card:has(h2:text-is('Connect'))")
+    before = console.access.config().resource_named("APP Program").private
+
+    page.evaluate("location.hash = '#group=APP'")
+    add_database(page, "shop")
+    first = console.access.config().resource_named("APP Database shop").private
+    add_database(page, "audit")
+
+    config = console.access.config()
+    databases = ("APP Database shop", "APP Database audit")
+    assert {**before, "Databases": databases} == config.resource_named("APP Program").private
+    assert first["Server"] == "SQL" and first["Password"]
+    assert first == config.resource_named("APP Database shop").private
+
+
+def test_adding_a_database_without_a_server_names_the_templates(page):
+    press(page, "APP", "link")
+    choose(page, "APP", "Add a database")
+    expect_text(page, "postgresql-ha or mariadb-ha", "dialog [role=alert]")

@@ -13,6 +13,7 @@ import {
 import { runningCard } from "../cluster/operations.js";
 import { groupActions, instanceActions, resourceActions } from "./actions.js";
 import { dataCard } from "./data.js";
+import { addDatabaseEntry, connectCard } from "./databases.js";
 import { dependenciesCard } from "./dependencies.js";
 import { deployButton } from "./deploy.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
@@ -91,7 +92,8 @@ function drawingCard({ drawing, resources }) {
 }
 
 function header(group, health) {
-  const bar = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
+  const entries = [addDatabaseEntry(group), ...groupActions(group, health.nodes)];
+  const bar = actionBar(group.name, entries, ["Start", "Stop", "Restart", "Move"]);
   const actions = [deployButton(group.name), bar];
   const subtitle = group.description && h("bdi", group.description);
   return pageHeader(group.name, { parent: ["Groups", "#groups"], subtitle, badges: stateBadges(group), actions });
@@ -183,7 +185,8 @@ function overviewTab(name, state, latest) {
   function draw() {
     const { group, replicas } = latest;
     const nowMs = state.health.at_ms;
-    patch(summary, figures(group, revisions, nowMs), problemsCard(group.problems, group.problems.length, nowMs));
+    const problems = problemsCard(group.problems, group.problems.length, nowMs);
+    patch(summary, figures(group, revisions, nowMs), problems, connectCard(group));
     patch(parts, h("div", problem && alarm(problem), tasksCard(tasks, nowMs)), members(group, replicas, revisions));
   }
   const loadDetails = inBackground(async () => {
