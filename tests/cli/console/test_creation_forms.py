@@ -172,3 +172,12 @@ def test_the_timeline_names_an_instance_by_its_node(console, page):
     open_page(page, "History")
 
     expect(page.locator(".timeline-name", has_text="SHOP")).to_have_text(["SHOP", "SHOP on NODE3"])
+
+
+def test_the_example_in_a_hint_can_be_copied_into_its_field(page):
+    page.evaluate("location.hash = '#new'")
+    page.get_by_role("radio", name="application A program").check()
+    hint = page.locator(".field:has([name=program]) .help")
+    expect(hint.locator("code")).to_have_text("/usr/bin/myserver --port 80")
+    expect(hint).not_to_contain_text("'")
+    expect(page.locator(".field:has([name=folder]) .help")).to_have_text("The program's working directory.")

@@ -2,7 +2,16 @@
 
 import { h } from "../core/dom.js";
 
+const QUOTED = /(?<=^|\s)'([^']+)'(?=$|[\s.,;:)])/;
+
 let fieldCount = 0;
+
+// Help texts are shared with the command line, and quote their examples. In a field, the quotes would become part of
+// the value, so an example is shown as code instead.
+function withExamples(part) {
+  if (typeof part !== "string") return part;
+  return part.split(QUOTED).map((text, at) => (at % 2 ? h("code", text) : text));
+}
 
 // Links a label and a help text to a control. `input` is the control, or an element that contains it.
 function labelled(label, input, help) {
@@ -11,7 +20,7 @@ function labelled(label, input, help) {
   if (help) control.setAttribute("aria-describedby", `${control.id}-help`);
   return [
     h(`label.${control.required ? "required" : ""}`, { for: control.id }, label),
-    help && h("div.help", { id: `${control.id}-help` }, help),
+    help && h("div.help", { id: `${control.id}-help` }, [help].flat().map(withExamples)),
   ];
 }
 
