@@ -137,3 +137,42 @@ def test_a_tab_is_selected_by_keyboard_and_survives_a_reload(page):
     page.get_by_label("New name").fill("A&tab=logs")
     browser.confirm(page)
     expect(page.get_by_role("heading", level=1)).to_have_text("A&tab=logs")
+
+
+def test_a_paused_node_counts_as_up(console, page):
+    console.command("node", "NODE2", "/pause")
+    expect_text(page, "3 of 3 upNODE2 paused")
+    console.access.kill("NODE3")
+    expect_text(page, "2 of 3 upNODE2 paused, NODE3 down")
+
+
+def test_a_node_that_does_not_answer_links_to_the_other_consoles(console, page):
+    address = console.query("Insight", "health")["nodes"][1]["addresses"][0]
+    page.route("**/ask", lambda route: route.abort())
+    page.get_by_label("Find a group").fill("A")  # This ends the long poll that is under way.
+
+    links = page.locator("#alarm a")
+    expect(links).to_have_text(["NODE2", "NODE3"])
+    expect(links.first).to_have_attribute("href", f"https://{address}:{console.console.port}/")
+
+
+def test_a_failure_is_shown_until_the_same_action_succeeds(console, page):
+    console.command("group", "APP", "/offline")
+    console.access.failing.add("APP Program")
+    press(page, "APP", "link")
+    start = page.locator(".page-header").get_by_role("button", name="Start APP")
+    start.click()
+    browser.confirm(page)
+    expect_text(page, "Start APP: failed", "#toasts")
+
+    browser.choose(page, "APP", "Clear failures")
+    browser.confirm(page)
+    expect_text(page, "Clear the failures of APP: done", "#toasts")
+    expect_text(page, "Start APP: failed", "#toasts")
+
+    console.command("group", "APP", "/offline")
+    console.access.failing.clear()
+    start.press("Enter")
+    browser.confirm(page)
+    expect_text(page, "Start APP: done", "#toasts")
+    expect(page.locator(".toast.bad")).to_have_count(0)

@@ -4,7 +4,7 @@ import { ago, plural } from "../core/format.js";
 import { state } from "../core/live.js";
 import { session } from "../core/session.js";
 import { PAGES } from "../registry.js";
-import { badge, button, fill, h, icon, patch } from "../widgets/index.js";
+import { badge, button, fill, h, icon, joined, patch } from "../widgets/index.js";
 import { currentRoute } from "./router.js";
 import { signOut } from "./sign-in.js";
 
@@ -47,12 +47,25 @@ function successorNotice({ port, starts }) {
   return ["The console has moved. Continue at ", h("a", { href: address.href }, `${address.origin}/`), "."];
 }
 
+// Links to the consoles of the other nodes that were up when this one last answered. All nodes use the same port.
+function otherConsoles({ cluster, health }) {
+  const isUp = (node) => ["Up", "Paused"].includes(node.state) || !health.quorum.held;
+  const others = health?.nodes.filter((node) => node.name !== cluster.node && node.addresses.length && isUp(node));
+  const linkTo = ({ name, addresses: [address] }) => {
+    const hostname = address.includes(":") ? `[${address}]` : address;
+    return h("a", { href: Object.assign(new URL("/", location), { hostname }).href }, name);
+  };
+  if (!others?.length) return "";
+  const signIn = "To start that console or to get a sign-in link, run 'cluster console' on its node.";
+  return [" Otherwise try the console of another node: ", joined(others.map(linkTo)), `. ${signIn}`];
+}
+
 function warning() {
   const { cluster, error, successor } = state;
   if (successor) return successorNotice(successor);
   if (error) {
     const advice = "If the node has restarted, run 'cluster console' on it and open the new link.";
-    return `${error} This page shows the last known state. ${advice} Otherwise try the console of another node.`;
+    return [`${error} This page shows the last known state. ${advice}`, otherConsoles(state)];
   }
   if (!cluster || cluster.holds_quorum) return "";
   return `${cluster.node} has no quorum. It cannot make changes, and does not know the state of the other nodes.`;

@@ -31,8 +31,11 @@ function nodeFigure({ nodes, quorum }) {
   if (!quorum.held) return stat("Nodes", "Unknown", { detail: `${nodes.length} configured`, href: "#nodes" });
   const others = nodes.filter((each) => each.state !== "Up");
   const named = others.map((each) => `${each.name} ${each.state.toLowerCase()}`).join(", ");
-  return stat("Nodes", `${nodes.length - others.length} of ${nodes.length} up`, {
-    detail: others.length > 3 ? `${others.length} are not up` : named || "All accept groups",
+  const paused = others.filter((each) => each.state === "Paused").length;
+  const notUp = others.length - paused;
+  const counted = [paused && `${paused} paused`, notUp && `${notUp} not up`].filter(Boolean).join(", ");
+  return stat("Nodes", `${nodes.length - notUp} of ${nodes.length} up`, {
+    detail: others.length > 3 ? counted : named || "All accept groups",
     tone: others.length ? "warn" : "",
     href: "#nodes",
   });

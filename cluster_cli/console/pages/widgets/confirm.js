@@ -8,9 +8,8 @@ import { dialog, dialogButtons } from "./dialogs.js";
 import { field, form } from "./fields.js";
 import { impactOf, isRisky } from "./impact.js";
 import { alarm, notice } from "./layout.js";
-import { followToResult } from "./outcome.js";
+import { followToResult, showResult } from "./outcome.js";
 import { codeBlock } from "./text.js";
-import { toast } from "./toasts.js";
 
 const TYPING_PAUSE_MS = 150;
 
@@ -141,7 +140,7 @@ class Confirmation {
     const reply = await post({ ...this.request(), accept }, { changes: true }).catch((error) => error);
     this.setBusy(false);
     if (reply instanceof Error) {
-      if (!this.open.open) return toast(`${this.title}: failed`, { tone: "bad", notes: [reply.message] });
+      if (!this.open.open) return showResult(this.title, "failed", { tone: "bad", notes: [reply.message] });
       if (reply.risks?.length) return this.showFurtherRisks(reply.risks);
       this.showError(reply);
       if (reply.code === "session-ended") this.preview({ keepProblem: true });

@@ -30,11 +30,14 @@ async function whileShown(text, parts, promise) {
   return result;
 }
 
+// Shows how an action has ended, in place of its previous result.
+export const showResult = (title, result, options) => toast(`${title}: ${result}`, { ...options, action: title });
+
 // Without a code, the console has lost its connection to the node or to the service, and the action may have succeeded.
 function reportError(title, { code, message }) {
   const isUnknown = !code || ["outcome-unknown", "session-ended"].includes(code);
-  if (!isUnknown) return toast(`${title}: failed`, { tone: "bad", notes: [message] });
-  toast(`${title}: result unknown`, { tone: "warn", notes: [message], controls: [link("history", "", "History")] });
+  if (!isUnknown) return showResult(title, "failed", { tone: "bad", notes: [message] });
+  showResult(title, "result unknown", { tone: "warn", notes: [message], controls: [link("history", "", "History")] });
 }
 
 function causeOf(problem) {
@@ -50,21 +53,21 @@ function causeOf(problem) {
 // `data` is the row of an operation, if the action was one. A deployment succeeds even if nothing has run its values.
 function reportSuccess(title, done, data, { notes, controls = [] }) {
   const notRun = data?.result?.untested?.filter((name) => data.groups.includes(name)) ?? [];
-  if (!notRun.length) return toast(done ?? `${title}: done`, { notes, controls });
+  if (!notRun.length) return toast(done ?? `${title}: done`, { notes, controls, action: title });
   const links = notRun.map((group) => link("group", group));
-  toast(`${title}: stored, but not run`, { tone: "warn", notes, controls: links });
+  showResult(title, "stored, but not run", { tone: "warn", notes, controls: links });
 }
 
 function reportCommand(title, { data, status, problem, notes, next = [], causes = [] }, { done }) {
   const controls = next.map(steps.controlOf);
   if (!problem) return reportSuccess(title, done, data, { notes, controls });
   if (status === STILL_RUNNING) {
-    return toast(`${title}: still in progress`, { tone: "warn", notes: [problem, ...notes], controls });
+    return showResult(title, "still in progress", { tone: "warn", notes: [problem, ...notes], controls });
   }
   // A cause that repeats the command's message replaces it, because it has its next step as buttons.
   const explained = causes.some((cause) => cause.error && problem.includes(cause.error));
   const lines = [...(explained ? [] : [problem]), ...causes.map(causeOf), ...notes];
-  toast(`${title}: failed`, { tone: "bad", notes: lines, controls });
+  showResult(title, "failed", { tone: "bad", notes: lines, controls });
 }
 
 // An operation continues in the cluster, also if this node restarts, and the pages show its progress.
@@ -76,7 +79,7 @@ async function followOperation(title, reply, { done, then }) {
   if (operation instanceof Error) return reportError(title, { message: operation.message });
   if (operation.status !== "succeeded") {
     const outputs = operation.groups.slice(0, OUTPUTS_MAX).map((group) => steps.outputLink("group", group));
-    return toast(`${title}: ${operation.status.replace("-", " ")}`, {
+    return showResult(title, operation.status.replace("-", " "), {
       tone: operation.cancelled_by ? "warn" : "bad",
       notes: [operation.error?.message, operation.left_behind].filter(Boolean),
       controls: [details(), !operation.cancelled_by && outputs],
