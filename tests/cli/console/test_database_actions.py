@@ -51,7 +51,7 @@ def test_actions_are_grouped_by_task_and_run(context, console, page, word):
 
     with browser.console_page(context, console.link(Role.READ_ONLY)) as other:
         press(other, "SQL", "link")
-        expect(other.locator(".action-section h3")).to_have_text(["Backups", "Replication"])
+        expect(other.locator(".action-section h3")).to_have_text(["Replication"])
 
 
 def test_restore_tests_are_set_up_and_their_results_shown(console, page, word):

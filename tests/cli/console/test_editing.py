@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 
 from playwright.sync_api import expect
 
@@ -250,7 +249,7 @@ def test_an_address_with_a_health_check_is_created(console, page):
     assert [*values(console, "Group", "properties", "LB")["FirmLocalDependencies"]] == ["LB Health"]
 
 
-def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, page):
+def test_a_file_server_shows_its_domain_and_checks_a_join_on_its_node(console, page):
     name = "Ann's Server"
     console.command("res", name, "/create", "/group:APP", "/type:File Server")
     page.evaluate("name => { location.hash = `#resource=${encodeURIComponent(name)}`; }", name)
@@ -258,8 +257,10 @@ def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, p
     expect(page.get_by_label("User", exact=True)).to_have_value("Administrator")
     page.get_by_label("Domain", exact=True).last.fill("ad.example.com")
     page.get_by_label("Password", exact=True).fill("hunter2")
+    for node in ("NODE1", "NODE2", "NODE3"):
+        console.access.replies[node] = {"state": {"error": "the domain is unknown", "code": "job-failed"}}
     press(page, "Review")
-    expect_text(page, re.compile(f"cluster file-server join {re.escape(shlex.quote(name))}|offline"), "dialog")
+    expect_text(page, "the domain is unknown", "dialog")
     press(page, "Cancel")
     press(page, "Cancel")
 

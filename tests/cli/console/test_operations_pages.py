@@ -112,6 +112,7 @@ def test_a_read_only_user_is_offered_no_change_and_gets_no_error(console, contex
     assert labels - {"", "Older", "Show changes", "Show outages"} == {
         "Save as CSV",
         "Explain",
+        "Explain NODE2",
         "Save report",
         "Run again",
         "Download export",

@@ -9,8 +9,8 @@ import { openTemplate } from "./groups/new.js";
 import { nextStep } from "./groups/next-step.js";
 
 const PROBLEMS_OPEN = 2;
-// A host in these states does not run, so there is nothing to drain or stop.
-const NOT_RUNNING = ["down", "spare", "offline", "failed"];
+// A host in these states has nothing to drain or stop, unless its node is only cut off and it still serves.
+const NOT_RUNNING = ["down", "spare"];
 
 const STATE_TONES = {
   default: "good",
@@ -65,8 +65,8 @@ const hostName = ({ id, node }) => (/^[\d.]+$/.test(node) ? String(id) : node);
 
 function hostActions(farm, host) {
   const drained = host.desired === "draining" && host.state === "stopped";
-  const applies = ({ from, needsRunning }) =>
-    from.includes(drained ? "stopped" : host.desired) && !(needsRunning && NOT_RUNNING.includes(host.state));
+  const mayRun = host.serving || !NOT_RUNNING.includes(host.state);
+  const applies = ({ from, needsRunning }) => from.includes(drained ? "stopped" : host.desired) && (mayRun || !needsRunning);
   const offered = COMMANDS.filter(applies);
   const subject = `${host.node} of ${farm.name}`;
   return offered.map(({ label, command, icon, intro, danger, done }) =>
