@@ -210,7 +210,7 @@ def test_configuration_files_are_edited_one_by_one(console, page):
     expect(content).to_have_value("port = 1\n")
     content.fill("port = 2\n\n  indented\n")
     page.get_by_label("Remove /etc/old").check()
-    press(page, "Add to ConfigFiles")
+    press(page, "Add to Config files")
     page.get_by_label("Name", exact=True).fill("/etc/new")
     page.get_by_label("Value", exact=True).fill("y\n")
     browser.check_accessibility(page)
@@ -248,7 +248,7 @@ def test_the_form_for_backups_passes_its_passphrase_on(console, page, word, monk
     expect_text(page, 'the entry repo1-cipher-pass of "Secrets" or choose "Unencrypted"', "dialog")
     press(page, "Cancel")
 
-    press(page, "Add to secret-file")
+    press(page, "Add to Secrets")
     page.get_by_label("Name", exact=True).fill("repo1-cipher-pass")
     page.get_by_label("Value", exact=True).fill("a long passphrase")
     started = []

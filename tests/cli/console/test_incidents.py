@@ -1,4 +1,4 @@
-"""The timeline of pauses, suspensions and failovers, and unstable nodes, in a browser."""
+"""The timeline of stalls, suspensions and failovers, and unstable nodes, in a browser."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def lane(page, node):
 def test_the_timeline_shows_short_and_numerous_incidents_on_the_lanes_of_their_nodes(console, page):
     access = console.access
     open_page(page, "Nodes")
-    expect_text(page, "No pauses, outages, suspensions or failovers in this period.")
+    expect_text(page, "No stalls, outages, suspensions or failovers in this period.")
     for _ in range(300):
         access.start_ms += 150_000
         access.execute(ReportStall(node=3, message=NodeStalled(node="NODE3", stall_ms=300, advice="")))
@@ -47,7 +47,7 @@ def test_the_timeline_shows_short_and_numerous_incidents_on_the_lanes_of_their_n
     access.kill("NODE2")
 
     expect(lane(page, "NODE2")).to_contain_text("1 outage, 1 suspension, 1 failover")
-    expect(lane(page, "NODE3")).to_contain_text("300 pauses")
+    expect(lane(page, "NODE3")).to_contain_text("300 stalls")
     expect(lane(page, "NODE1")).to_contain_text("None")
     assert lane(page, "NODE3").get_by_role("button").count() <= 40
     short = lane(page, "NODE2").get_by_role("button", name="Suspension, 40 ms")
@@ -62,7 +62,7 @@ def test_the_timeline_shows_short_and_numerous_incidents_on_the_lanes_of_their_n
     expect(page.get_by_role("dialog")).to_contain_text("APP was suspended on NODE2 for 0.04 s")
     page.keyboard.press("Escape")
     lane(page, "NODE3").get_by_role("button").first.click()
-    expect(lane(page, "NODE3").get_by_role("button").first).to_have_attribute("title", re.compile("Pause, 300 ms"))
+    expect(lane(page, "NODE3").get_by_role("button").first).to_have_attribute("title", re.compile("Stall, 0.3 s"))
 
 
 def test_an_unstable_node_is_shown_and_can_be_cleared(console, page):

@@ -55,7 +55,7 @@ def test_secret_variables_are_listed_by_name_and_edited_one_by_one(console, page
     edit_program(page)
     page.get_by_label("DB_PASSWORD", exact=True).fill('new, "one" ')
     page.get_by_label("Remove DB_USER").check()
-    add_entry(page, "SecretEnvironment", "DB_NAME", "fourth-secret")
+    add_entry(page, "Secret environment", "DB_NAME", "fourth-secret")
     browser.check_accessibility(page)
     store(console, **{"SecretEnvironment.THEIRS": "fifth-secret"})
     press(page, "Review")
@@ -71,7 +71,7 @@ def test_secret_variables_are_listed_by_name_and_edited_one_by_one(console, page
 
 def test_a_new_secret_variable_does_not_replace_that_of_someone_else(console, page):
     edit_program(page)
-    add_entry(page, "SecretEnvironment", "KEY", "mine")
+    add_entry(page, "Secret environment", "KEY", "mine")
     store(console, SecretEnvironment=("KEY=theirs",))
     press(page, "Review")
 
@@ -146,7 +146,7 @@ def test_a_deployment_edits_one_secret_variable_and_resets_an_emptied_field(cons
     page.get_by_label("StopTimeout").fill("")
     save(page, "Deploy")
 
-    expect_text(page, ": done", "#toasts")
+    expect_text(page, ": stored, but not run", "#toasts")
     assert ("DB_PASSWORD=new", "API_KEY=second-secret") == stored(console)["SecretEnvironment"]
     assert "StopTimeout" not in stored(console)
 
@@ -183,7 +183,7 @@ def test_a_template_takes_its_variables_line_by_line(console, page):
     page.locator("[name=address]").fill("10.0.0.60/24")
     show_all_fields(page)
     page.locator("[name=environment]").fill("\n".join(AWKWARD))
-    add_entry(page, "secret_environment", "KEY", '"a",B=c')
+    add_entry(page, "Secret environment", "KEY", '"a",B=c')
     save(page, "Create")
 
     assert AWKWARD == stored(console, "SHOP Program")["Environment"]
@@ -198,7 +198,7 @@ def test_a_new_resource_takes_its_variables_line_by_line(console, page):
     page.get_by_label("CommandLine").fill("work")
     show_all_fields(page)
     page.locator("[name=Environment]").fill("\n".join(AWKWARD))
-    add_entry(page, "SecretEnvironment", "KEY", "a,B=c")
+    add_entry(page, "Secret environment", "KEY", "a,B=c")
     save(page, "Create")
 
     assert AWKWARD == stored(console, "Worker")["Environment"]

@@ -246,8 +246,8 @@ def test_validation_shows_remedies_and_draws_a_disk_once(console, page):
     console.access.replies["NODE3"] = {"problems": {"APP Program": ["serve is missing"]}}
     open_page(page, "Validation")
     finding = card(page, "Failed").get_by_role("listitem").filter(has_text="serve is missing")
-    expect(finding).to_contain_text("cluster resource remove-owner 'APP Program' NODE3")
-    expect(finding.locator("pre")).to_have_text("cluster validate APP")
+    expect(finding.get_by_role("button", name="Keep APP Program off NODE3")).to_be_visible()
+    expect(finding.get_by_role("link", name="Validation")).to_have_attribute("href", "#validation=APP")
     expect(card(page, "Disks").locator("text:not(.remark)")).to_have_text(["wwn-7", "Data"])
     assert "serve is missing" in downloaded(page, "Save report").read_text()
     del console.access.replies["NODE3"]
@@ -382,7 +382,7 @@ def test_notifications_are_set_up_and_tested(console, page):
     expect(page.locator("[name=NotifyMail]")).to_have_value("a@example.com\nb@example.com")
     page.locator("dialog summary").press("Enter")
     for name, value in (("X-Key", "abc"), ("Accept", "a, b")):
-        press(page, "Add to NotifyWebhookHeaders")
+        press(page, "Add to Notify webhook headers")
         page.get_by_label("Name", exact=True).last.fill(name)
         page.get_by_label("Value", exact=True).last.fill(value)
     save(page)
@@ -414,7 +414,7 @@ def test_short_outages_share_a_mark_that_zooms_in(console, page):
 def test_a_page_keeps_its_content_while_a_request_fails(console, page):
     open_page(page, "History")
     expect(card(page, "Events")).to_contain_text("NODE2 went down")
-    page.route("**/ask", lambda route: route.abort() if "newest" in route.request.post_data else route.continue_())
+    page.route("**/ask", lambda route: route.abort() if '"events"' in route.request.post_data else route.continue_())
     console.command("group", "NEW", "/create")
     expect(card(page, "Events").get_by_role("alert")).to_have_text("This node does not answer.")
     expect(card(page, "Events")).to_contain_text("NODE2 went down")

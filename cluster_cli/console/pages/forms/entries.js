@@ -14,7 +14,7 @@ export class Entries {
 
   constructor(spec, names, label) {
     this.spec = spec;
-    const add = button("Add", () => this.addRow(), { icon: "plus", subject: `to ${spec.name}` });
+    const add = button("Add", () => this.addRow(), { icon: "plus", subject: `to ${spec.label || spec.name}` });
     this.element = h("fieldset", h("legend", label), spec.help && h("div.help", spec.help), this.rows, h("p", add));
     this.rebase(null, names);
   }

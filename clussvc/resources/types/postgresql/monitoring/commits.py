@@ -15,7 +15,7 @@ from clussvc.resources.types.postgresql.server.worker import Worker
 
 LOCK_WAIT_S: Final = 10
 READ_ONLY: Final = "default_transaction_read_only"
-DATABASES: Final = f"""
+DATABASES_QUERY: Final = f"""
 with given as (
     select setdatabase, split_part(entry, '=', 2)::bool as is_on from pg_db_role_setting, unnest(setconfig) as entry
     where setrole = 0 and split_part(entry, '=', 1) = '{READ_ONLY}'),
@@ -45,7 +45,7 @@ WRAPAROUND: Final = "select datname from pg_database where age(datfrozenxid) >= 
 
 def commit_obstacles(session: SqlSession, lock_wait_s: float = LOCK_WAIT_S) -> Iterator[str]:
     """Yield each obstacle with its remedy. A read-only database beside writable ones is taken to be intended."""
-    sources = {row[0]: row[1] for row in session.query(DATABASES)}
+    sources = {row[0]: row[1] for row in session.query(DATABASES_QUERY)}
     if len(sources) > 1:
         sources.pop("postgres", None)
     if sources and all(sources.values()):

@@ -1,4 +1,4 @@
-// The timeline of the nodes: their pauses, outages, suspensions and failovers, on one axis.
+// The timeline of the nodes: their stalls, outages, suspensions and failovers, on one axis.
 
 import { query } from "../../core/api.js";
 import { plural, timeText } from "../../core/format.js";
@@ -14,7 +14,7 @@ const SLOTS = 40; // A track has at most this many marks, so that they can be se
 
 // A lane has three tracks, so that a pause does not hide the suspension and the failover that it causes.
 const TRACKS = [["outage", "pause", "stop"], ["suspension"], ["failover"]];
-const LABELS = { pause: "Pause", outage: "Outage", stop: "Planned stop", suspension: "Suspension", failover: "Failover" };
+const LABELS = { pause: "Stall", outage: "Outage", stop: "Planned stop", suspension: "Suspension", failover: "Failover" };
 
 const lasted = (incident, { nowMs }) => `${lengthText(incident, nowMs)}${incident.ended_ms === null ? " so far" : ""}`;
 
@@ -90,7 +90,7 @@ function legend({ sinceMs, untilMs }) {
 
 function list(nodes, view) {
   const all = nodes.flatMap(({ name, incidents }) => incidents.map((incident) => ({ ...incident, name })));
-  if (!all.length) return h("p.card-footer", "No pauses, outages, suspensions or failovers in this period.");
+  if (!all.length) return h("p.card-footer", "No stalls, outages, suspensions or failovers in this period.");
   const newest = all.sort((a, b) => b.began_ms - a.began_ms).slice(0, LISTED_MAX);
   const line = (incident) => [
     h("span.nowrap", timeText(incident.began_ms)),
@@ -131,7 +131,7 @@ export function incidentsCard(state, only = "") {
 
   const filters = h("div.filters.period", { oninput: onFilterInput(() => panel.clear(), () => panel.load()) }, period.fields);
   return {
-    element: cardWith({ title: "Pauses, suspensions and failovers", flush: true }, filters, panel.element),
+    element: cardWith({ title: "Stalls, suspensions and failovers", flush: true }, filters, panel.element),
     refresh: inBackground(() => state.error || panel.load(), REFRESH_GAP_MS),
   };
 }
