@@ -1,7 +1,7 @@
 """Turns the commands that problems and messages suggest into offers, which a page shows as buttons or links.
 
-An offer is the form of :mod:`.action_forms`, or None for a command that the console cannot run. It follows from the
-suggestion's declared command and values, and never from its sentence.
+An offer is the form of :mod:`.forms.action_forms`, or None for a command that the console cannot run. It follows from
+the suggestion's declared command and values, and never from its sentence.
 """
 
 from __future__ import annotations

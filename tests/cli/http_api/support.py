@@ -100,10 +100,10 @@ class Server:
     def port(self):
         return self.fake.console.port
 
-    def send(self, request):
+    def send(self, request, **options):
         """Make a request as root on the node."""
         with connect(socket_path=self.fake.socket, plain=True) as client:
-            return client.send(request)
+            return client.send(request, **options)
 
     def token(self, role="administrator", name=None, **options):
         return self.send(api.token.create(name or secrets.token_hex(4), role, **options))["token"]

@@ -141,7 +141,8 @@ def test_a_wrong_token_is_refused_and_audited_even_with_a_certificate(server):
 def test_revocation_ends_requests_and_streams(server, credential):
     client = server.with_token(name="ci") if credential == "token" else server.with_certificate(name="ci")
     with client.events() as events:
-        server.send(api.token.revoke("ci") if credential == "token" else api.upkeep.revoke("ci"))
+        revocation = api.token.revoke("ci") if credential == "token" else api.upkeep.revoke("ci")
+        server.send(revocation, accept=["certificate-not-listed"])
 
         assert [(message["event"], message["data"]["code"]) for message in events] == [("error", "access-denied")]
     assert client.get("node/status").error == UNAUTHENTICATED

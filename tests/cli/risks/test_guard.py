@@ -59,6 +59,7 @@ COMMANDS = {
     "Resource.offline": ("resource stop DATA", "res DATA /offline", call("resource stop", resource="DATA")),
     "Resource.disable": ("resource disable DATA", "res DATA /disable", call("resource disable", resource="DATA")),
     "Resource.delete": ("resource delete DATA", "res DATA /delete", call("resource delete", resource="DATA")),
+    "Upkeep.revoke": ("certificate revoke DB", "admincert DB /revoke", call("certificate revoke", name="DB")),
 }
 """The command of each request that is risky in the fixture: in both syntaxes, and as the console sends it."""
 NOT_IN_WINDOWS = {"Resource.disable", "Group.add_dependency"}
@@ -89,10 +90,11 @@ class World:
     @property
     def is_unchanged(self):
         config = self.access.config()
-        return (config.groups, config.resources, config.nodes) == (
+        return (config.groups, config.resources, config.nodes, config.certificates) == (
             self.start.groups,
             self.start.resources,
             self.start.nodes,
+            self.start.certificates,
         )
 
     def must(self, line):

@@ -220,7 +220,7 @@ def test_with_required_fencing_a_set_delay_wins_until_a_move_ends_it(world):
     world.suspend("n1")
     world.run_for(8_000)
     assert world.node("n1").power == 0
-    assert "stop waiting, in about 12 s" in problem_of(world, "patient").cause
+    assert "FailoverDelay, in about 12 s" in problem_of(world, "patient").cause
 
     assert world.do(move(world, patient, "n2"), on="n2") is None
     world.run_until(lambda: world.online_on(patient) == "n2", limit_ms=2_000)
