@@ -121,7 +121,6 @@ def test_a_deployment_pins_reverts_and_rolls_back(site):
 
 def test_revisions_share_a_file_and_drop_it_with_the_last_of_them(site):
     site.run("deploy", site.document(ConfigFiles={"/a": text(2)}))
-    site.run("group", "stop", "WEB", "--force")
     for number in range(19):
         assert len(site.group.revision_files) == 2
         site.run("deploy", "App", f"Environment.N={number}")
