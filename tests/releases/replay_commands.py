@@ -96,8 +96,10 @@ def main(scenarios, steps):
                 elif line.startswith("=> "):
                     exit_codes[command] = int(line[3:])
                     tables.update(f"{command} | {row}" for row in table_lines(output))
+                    # A screen mixes both streams. The Linux style also words a failure on standard error.
+                    standard_output = [text for text in output if not text.startswith("Error: ")]
                     with contextlib.suppress(ValueError):
-                        data = json.loads("\n".join(output))
+                        data = json.loads("\n".join(standard_output))
                         keys.update(key_paths(data, command))
                         values.update(f"{path} = {leaf!r}" for path, leaf in leaves(data, f"{command} | "))
                 else:

@@ -40,6 +40,11 @@ CHANGED_EXIT_CODES = {
     "cluster /quorum /witness:/srv/witness": 199,  # It is still refused, now as a risk.
     "cluster stop": 2,  # It is still refused, now as the command and not as the name of a cluster.
     "cluster node drain": 2,  # It is still refused, now as the command and not as the name of a node.
+    # These are invalid in both syntaxes and have no /option, so they get the Linux style's code for that.
+    "cluster group --nonsense --output=json": 2,
+    "cluster grup WEB": 2,
+    "cluster monitor WEB": 2,
+    "cluster nonsense nonsense": 2,
 }
 """The commands that are meant to exit differently, with today's code."""
 
