@@ -584,7 +584,7 @@ def give_back(first: Member, tmp_path: Path) -> None:
         (take_the_file_away, "this node has lost the quorum"),
         (kill, ""),
         (freeze, "disk lease has expired"),
-        (give_back, "released"),
+        (give_back, "given up"),
     ],
     ids=["lost", "crashes", "hangs", "gives-back"],
 )
