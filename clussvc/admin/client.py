@@ -709,6 +709,14 @@ class ClusterClient:
 
     def _connection(self, object_: str) -> _Connection:
         """Return the connection to an object, and open it if necessary."""
+        try:
+            return self._open_connection(object_)
+        except ClusterError:
+            if not self._must_reconnect:
+                raise
+        return self._open_connection(object_)  # The node was left during the handshake, before any request.
+
+    def _open_connection(self, object_: str) -> _Connection:
         if self._must_reconnect:
             self.close()
         if object_ in self._open:

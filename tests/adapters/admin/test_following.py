@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.admin.client import CommandRefused, connect
+from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.model.errors import ClusterError
@@ -74,6 +74,24 @@ def test_a_long_poll_continues_on_another_node(faulty, local, fault):
 
         assert local.events(0) == client.events(0, wait_ms=20_000)
         assert "NODE1" == client.call("Cluster", "version")["node"]
+
+
+def test_a_node_that_is_left_during_the_handshake_costs_no_error(faulty, local, monkeypatch):
+    handshake = ClusterClient._wrap
+    expected = local.events(0)
+    with connect("DEMO") as client:
+
+        def unanswered(_client, _object, connected):
+            monkeypatch.setattr(ClusterClient, "_wrap", handshake)
+            wait_until(lambda: client._check_node() or client._must_reconnect)
+            connected.close()
+            raise ClusterError("cannot-connect", "The node does not answer.")
+
+        client.call("Cluster", "version")
+        faulty.fault = "hangs"
+        monkeypatch.setattr(ClusterClient, "_wrap", unanswered)
+
+        assert expected == client.events(0, wait_ms=20_000)
 
 
 def test_short_polls_leave_a_node_without_quorum(faulty):
