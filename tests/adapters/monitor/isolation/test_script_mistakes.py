@@ -32,7 +32,8 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
-from clussvc.monitor.isolation.rate_limit import BURST
+from clussvc.monitor.isolation.rate_limit import BURST, INTERVAL_MS
+from clussvc.monitor.notices import EVENTS_PER_PERIOD
 from clussvc.plugin.sdk.signatures import OPTIONAL_FUNCTIONS
 from clussvc.plugin.sdk.sockets.service_client import SOCKET_NAME
 from clussvc.plugin.types.base import Process, Properties, Resource
@@ -40,6 +41,7 @@ from clussvc.plugin.types.config_check import ConfigCheck
 from clussvc.resources.types.script.generic_script import ScriptResource
 from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.system.syscalls import monotonic_ms
 from tests.adapters.monitor.isolation import mistakes
 from tests.adapters.resources.conftest import Driver, alive, spec
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
@@ -338,11 +340,23 @@ def test_a_wrong_descriptor_does_not_end_the_watch_of_another_resource(node):
     assert ResourceState.ONLINE is node.online(watcher).state
 
 
-def test_a_flood_of_reports_does_not_reach_the_service(node):
-    flood = "for n in range(10_000): resource.log_error(n); resource.report_progress(n); resource.report_event(n)"
+@pytest.mark.parametrize("method", ["log_error", "report_progress", "report_event"])
+def test_a_flood_of_reports_is_limited_to_the_allowed_rate(node, method):
+    """Each call is a round trip from the script's worker, so the load of the machine decides how long they take."""
+    flooding = node.script(defining("online", f"for n in range({2 * BURST}): resource.{method}(n)"))
+    other_reports_max = 3 * EVENTS_PER_PERIOD
+    started_ms = monotonic_ms()
 
-    assert ResourceState.ONLINE is node.online(node.script(defining("online", flood))).state
-    assert len(node.reports) < 10 * BURST
+    node.send(OpenResource(spec=flooding))
+    node.send(BringOnline(resource=flooding.resource, epoch=1))
+    state = None
+    while state not in (ResourceState.ONLINE, ResourceState.FAILED):
+        report = node.next(lambda report: True)  # The timeout applies to each report, and not to the whole flood.
+        state = report.state if isinstance(report, ResourceReported) else None
+
+    assert ResourceState.ONLINE is state
+    allowed = BURST + (monotonic_ms() - started_ms) // INTERVAL_MS
+    assert BURST <= len(node.reports) <= allowed + other_reports_max
 
 
 def test_properties_that_do_not_fit_into_a_message_fail_only_the_next_start(node):
