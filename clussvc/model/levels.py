@@ -30,6 +30,8 @@ REFERENCES_LEVEL: Final = 5
 """From this level on, declarations have ``refers_to``, and all private properties with it follow a rename."""
 WORDS_LEVEL: Final = 5
 """From this level on, declarations have ``words`` for the numbers of private properties."""
+DATA_LOCATIONS_LEVEL: Final = 5
+"""From this level on, declarations have ``locates_data``."""
 INDIRECT_PROVIDERS_LEVEL: Final = 5
 """From this level on, an indirect provider satisfies a dependency that a type requires."""
 LOCAL_PORTS_LEVEL: Final = 5

@@ -46,7 +46,7 @@ NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
 LATER_FIELDS is the counterpart for the classes of the configuration.
 """
 
-NEW_TRAITS: Final[Mapping[str, int]] = {"refers_to": 17, "name_key": 17, "words": 17}
+NEW_TRAITS: Final[Mapping[str, int]] = {"refers_to": 17, "name_key": 17, "words": 17, "locates_data": 17}
 """The format version that added each of these fields to ``PropertyInfo``. ``for_level`` removes them below it."""
 
 _OPTIONAL_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {

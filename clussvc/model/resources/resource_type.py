@@ -18,7 +18,7 @@ from typing import Any, Final, Literal, get_args
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
-from clussvc.model.levels import LEVEL_MAX, REFERENCES_LEVEL, WORDS_LEVEL
+from clussvc.model.levels import DATA_LOCATIONS_LEVEL, LEVEL_MAX, REFERENCES_LEVEL, WORDS_LEVEL
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability, ObjectKind, State, Syntax, Unit
@@ -92,6 +92,10 @@ class PropertyInfo:
     words: units.Words = ()
     """For an enumerated number, the words that users may give, such as ``(("never", 0), ("always", 1))``. The type
     gets the number.
+    """
+    locates_data: bool = False
+    """It says where the resource keeps its data. They would not follow a new value, so that is refused unless the
+    resource is offline.
     """
 
 
@@ -243,6 +247,8 @@ def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
         private = tuple(replace(known, refers_to="", name_key="") if known.refers_to else known for known in private)
     if level < WORDS_LEVEL:
         private = tuple(replace(known, words=()) for known in private)
+    if level < DATA_LOCATIONS_LEVEL:
+        private = tuple(replace(known, locates_data=False) for known in private)
     return replace(info, private=private)
 
 

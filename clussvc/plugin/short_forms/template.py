@@ -26,8 +26,6 @@ from clussvc.state.resources.known_types import type_of
 _EXAMPLE: Final = "as in 'Template: {NAME: {address: 192.0.2.50/24}}'"
 _NEEDS_COMMAND: Final = ("mirror", "volume")
 """The values for which the command replaces a template's disk."""
-_DATA_LOCATIONS: Final = ("Folder", "DataFolder", "Disk", "MountPoint")
-"""The properties that say where data are. The data would not follow a change."""
 _PLACEHOLDER: Final = re.compile(r"\{([\w.|]+)\}")
 _FLAGS: Final = (".given", ".none")
 """The derived values that change only together with the set of resources."""
@@ -167,12 +165,13 @@ def _update(draft: Draft, settings: Plain) -> None:
             for key in (key for key in wanted if key not in (TYPE, PARAMETERS)):
                 set_default(draft.resource_entry(home, name), key, wanted[key])
             parameters = draft.parameters(home, name)
+            locations = {known.name for known in type_of(draft.config, resource).private if known.locates_data}
             for key, value in wanted[PARAMETERS].items():
                 is_own = key.casefold() in map(str.casefold, parameters)
-                if key in _DATA_LOCATIONS and not is_own and _differs(draft, resource, key, value):
+                if key in locations and not is_own and _differs(draft, resource, key, value):
                     raise BadDocument(
                         f"these values would change {key} of {name!r}, but its data would not move. Restore the former "
-                        f"value, or move the data and set {key} with 'cluster resource set' first"
+                        f"value, or stop the resource, move the data and set {key} with 'cluster resource set' first"
                     )
                 set_default(parameters, key, _with_own_items(draft, resource, parameters, key, value))
             draft.keep_resource(resource)

@@ -95,6 +95,16 @@ def test_the_data_directory_of_a_server_stays(site):
     assert "/var/lib/postgresql/DB" == site.resource("DB Replica").private["Folder"]
 
 
+@pytest.mark.parametrize("verb", ["deploy", "apply"])
+def test_the_data_directory_of_a_running_server_is_not_set_directly(site, verb):
+    site.deploy(server())
+    moved = {"groups": {"DB Replicas": {"Resources": {"DB Replica": {"Parameters": {"Folder": "/srv/other"}}}}}}
+
+    assert "the data would not move" in getattr(site, verb)(moved, fails=True)
+
+    assert "/var/lib/postgresql/DB" == site.resource("DB Replica").private["Folder"]
+
+
 def test_the_hosts_and_the_readiness_check_of_a_farm_follow(site):
     def farm(**values):
         given = {"program": "/v1", "user": "web", "address": "10.0.0.200/24"} | values

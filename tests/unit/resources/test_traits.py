@@ -78,7 +78,8 @@ def test_the_default_of_a_new_property_is_registered_with_its_level():
 
 @pytest.mark.parametrize("trait", NEW_TRAITS)
 def test_a_later_trait_is_neither_stored_nor_proposed_at_the_previous_level(trait):
-    farm, world = BUILT_IN["File Share" if trait == "words" else "Network Load Balancing"], cluster_at(4)
+    name = {"words": "File Share", "locates_data": "Physical Disk"}.get(trait, "Network Load Balancing")
+    farm, world = BUILT_IN[name], cluster_at(4)
     assert any(getattr(known, trait) for known in farm.private)
 
     assert not any(getattr(known, trait) for known in find_type(world.config, farm.name).private)

@@ -6,6 +6,7 @@ Before a change is proposed, a value that is certainly wrong is refused, and a d
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import PurePosixPath
 from typing import Any
 
 from clussvc.admin.checks.sites import site_refusal
@@ -32,6 +33,9 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
         if needed := _cleared_required_property(config, before, after):
             reason = "it is required while the resource is online; give a value, or take the resource offline first"
             return bad_property(owner, needed, reason)
+        if location := _changed_data_location(config, before, after):
+            reason = "the data would not move with it; take the resource offline, move the data, and then set it"
+            return bad_property(owner, location, reason)
         stored = {name.casefold(): value for name, value in before.private.items()}
         wanted = {name.casefold(): value for name, value in after.private.items()}
         for mistake in mistakes_of(after if isinstance(after, Config) else config, after, names):
@@ -71,6 +75,17 @@ def _cleared_required_property(config: Config, before: PropertyOwner, after: Pro
     old, new = complete_private(info, before.private), complete_private(info, after.private)
     lost = (each.name for each in info.private if each.required and new.get(each.name, "") in ("", ()))
     return next((name for name in lost if old.get(name, "") not in ("", ())), "")
+
+
+def _changed_data_location(config: Config, before: PropertyOwner, after: PropertyOwner) -> str:
+    """Return a property that would make a started resource look for its data elsewhere, at a restart or failover."""
+    if not (isinstance(after, Resource) and after.persistent_state and (info := find_type(config, after.type))):
+        return ""
+    old, new = complete_private(info, before.private), complete_private(info, after.private)
+    for name in (known.name for known in info.private if known.locates_data and old.get(known.name)):
+        if PurePosixPath(str(old[name])) != PurePosixPath(str(new.get(name, ""))):
+            return name
+    return ""
 
 
 def _changes(config: Config, update: updates.Update) -> Iterator[tuple[PropertyOwner, PropertyOwner, list[str]]]:

@@ -70,12 +70,14 @@ class PhysicalDisk(ResourceType):
                 kind="S",
                 required=True,
                 doc="/dev/disk/by-id/... (a disk or a partition), VG/LV, or a plain file on shared storage.",
+                locates_data=True,
             ),
             PropertyInfo(
                 name="MountPoint",
                 kind="S",
                 required=True,
                 doc="The mount point, the same on all nodes. It must be empty, and is created if it is missing.",
+                locates_data=True,
             ),
             PropertyInfo(
                 name="FileSystem", kind="S", default="", doc="ext4, xfs, btrfs, ... If empty, it is detected."

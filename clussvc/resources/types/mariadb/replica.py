@@ -60,6 +60,7 @@ class MariaDBReplica(duties.ReplicaDuties, ReplicaType, restore_test.RestoreTest
                 kind="S",
                 required=True,
                 doc="A directory on every node, for this database alone. The data are in its subdirectory data.",
+                locates_data=True,
             ),
             PropertyInfo(
                 name="Password",

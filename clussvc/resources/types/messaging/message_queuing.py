@@ -81,6 +81,7 @@ class MessageQueuing(ServerType):
                 default="queues",
                 doc="The data directory: absolute, or relative to the mount point of the disk on which the "
                 "resource depends.",
+                locates_data=True,
             ),
             PropertyInfo(name="Port", kind="D", default=5672, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(

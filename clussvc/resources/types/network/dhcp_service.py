@@ -66,6 +66,7 @@ class DHCPService(ServerType):
                 "resource depends.",
                 reloadable=False,
                 syntax="path",
+                locates_data=True,
             ),
             PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
         ),

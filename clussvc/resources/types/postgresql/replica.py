@@ -136,6 +136,7 @@ class PostgreSQLReplica(ReplicaDuties, RestoreTestable):
                 required=True,
                 doc="A directory on every node, for this database alone. The data are in its subdirectory data.",
                 reloadable=False,
+                locates_data=True,
             ),
             PropertyInfo(
                 name="LeaderAddress",

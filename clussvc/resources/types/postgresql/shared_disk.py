@@ -49,7 +49,6 @@ from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.config.changes import HOST_SERVER
 from clussvc.resources.types.postgresql.config.checks import check_running_server
-from clussvc.resources.types.postgresql.config.effects import remark_on_shared_disk
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
 from clussvc.resources.types.postgresql.config.unsafe import EFFECTIVE, DurabilityWarnings
 from clussvc.resources.types.postgresql.server import data_directory as data
@@ -98,6 +97,7 @@ class PostgreSQL(ResourceType):
                 syntax="path",
                 required=True,
                 doc="The data directory. A relative path is on the Physical Disk on which the resource depends.",
+                locates_data=True,
             ),
             PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(
@@ -175,7 +175,6 @@ class PostgreSQL(ResourceType):
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Have the running server check HealthQuery and, for ``validate``, the files that its next start will read."""
-        remark_on_shared_disk(values, trial)
         problems, directory = check_running_server(values, trial), trial.path_on_disk(str(values["DataFolder"]))
         if directory is not None and not trial.changed:
             points = (each.properties.get("MountPoint") for each in trial.providers("Physical Disk"))

@@ -65,6 +65,7 @@ class PrintSpooler(ServerType):
                 doc="The directory for all of its data: absolute, or relative to the mount point of the disk on "
                 "which the resource depends.",
                 syntax="path",
+                locates_data=True,
             ),
             PropertyInfo(name="Port", kind="D", default=631, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(

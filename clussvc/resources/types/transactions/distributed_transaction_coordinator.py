@@ -60,6 +60,7 @@ class DistributedTransactionCoordinator(ServerType):
                 default="transactions",
                 doc="The directory of the transaction log: absolute, or relative to the mount point of the disk "
                 "on which the resource depends.",
+                locates_data=True,
             ),
             PropertyInfo(
                 name="TransactionTimeout",

@@ -17,42 +17,16 @@ from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY,
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import conf_text, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-from clussvc.system.guarded import GuardedPath
 
 NOT_RELOADABLE: Final = "select lower(name), setting from pg_settings where context = 'postmaster'"
 
 
 def remark_on_replica(values: Mapping[str, PropertyValue], trial: Trial) -> None:
-    """Report a new Folder without a database, or which of the new Settings need a restart."""
-    layout, changed = ReplicaLayout.of(values), {name.casefold() for name in trial.changed}
-    if not trial.online:
-        return
-    if "folder" in changed and (problem := _no_database(layout.data, trial)):
-        outcome = (
-            "The data are not moved. A replica that restarts there needs a new base backup, and if all of them do, "
-            "the database does not start"
-        )
-        trial.remark(Remark.WARNING, f"{problem}. {outcome}. Correct Folder, or move the data while they are offline")
-    elif "settings" in changed:
+    """Report which of the new Settings need a restart."""
+    if trial.online and "settings" in map(str.casefold, trial.changed):
         # Without a remark, the note of the change refers to the status.
         with contextlib.suppress(ClusterError, OSError, ValueError):
-            _remark_on_settings(values, layout, trial)
-
-
-def remark_on_shared_disk(values: Mapping[str, PropertyValue], trial: Trial) -> None:
-    """Report a new DataFolder without a database."""
-    data = trial.path_on_disk(str(values["DataFolder"]))
-    changed = trial.online and "datafolder" in map(str.casefold, trial.changed)
-    if changed and data is not None and (problem := _no_database(data, trial)):
-        outcome = "creates an empty database there" if values.get("Initialize") else "fails"
-        remedy = "Correct DataFolder, or move the data while the resource is offline"
-        trial.remark(Remark.WARNING, f"{problem}. The data are not moved, so the next start {outcome}. {remedy}")
-
-
-def _no_database(data: GuardedPath, trial: Trial) -> str:
-    if data_directory.version_of(data):
-        return ""
-    return f"{data} {'holds no database' if data.exists() else 'does not exist'} on {trial.node}"
+            _remark_on_settings(values, ReplicaLayout.of(values), trial)
 
 
 def _remark_on_settings(values: Mapping[str, PropertyValue], layout: ReplicaLayout, trial: Trial) -> None:

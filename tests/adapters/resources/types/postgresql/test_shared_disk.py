@@ -26,7 +26,6 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
     WarningChanged,
 )
-from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.states import ResourceState
 from clussvc.plugin.sdk.validation import call_check, call_ready
 from clussvc.plugin.types.config_check import ConfigCheck, run_check
@@ -384,9 +383,6 @@ def test_configuration_errors_are_found_before_a_restart(driver: Driver, folder:
     assert "syntax error" in check(HealthQuery="selct 1")
     assert "does not exist" in check(HealthDatabase="shop")
     assert "" == check(DataFolder=str(folder / "data"))
-    for path, problem in ((folder / "typo", "does not exist"), (folder, "holds no database")):
-        problems, remarks = split_remarks([check(DataFolder=str(path))])
-        assert not problems and f"{path} {problem}" in remarks[Remark.WARNING]
     for name, line in (
         ("pg_hba.conf", "host all all all scram-sha256"),
         ("postgresql.conf", "shared_preload_libraries = nope"),
