@@ -139,7 +139,7 @@ def _describe_downtime(account: Account, now_ms: int) -> Iterator[str]:
 def _describe_setbacks(account: Account) -> Iterator[str]:
     outage = account.outage
     if outage.setback:
-        when = f" at {format_time(outage.failed_ms)}" if outage.failed_ms else ""
+        when = f" at {format_time(outage.failed_ms)}" if outage.failed_ms and outage.failed_ms > outage.began_ms else ""
         was = "was planned, but was" if outage.planned else "was"
         yield f"The outage {was} prolonged by a failure{when}: {outage.setback}."
     for from_ms, to_ms in outage.doubts[:MOVES_MAX]:

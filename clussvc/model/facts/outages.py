@@ -53,6 +53,16 @@ class StoppedToRestart(Fact, code="outage-restart"):
         return f"{self.resource} was restarted on {self.node}"
 
 
+class OperationFailed(Fact, code="outage-operation-failed"):
+    """The deployment or rolling restart that had stopped the group failed."""
+
+    number: int
+    because: Output
+
+    def wording(self) -> str:
+        return f"operation {self.number} failed ({self.because.rstrip('.')})"
+
+
 class ClientsCutOff(Fact, code="outage-cut-off"):
     """The group's owner was cut off from the network of one of its addresses."""
 

@@ -117,6 +117,27 @@ def test_a_revert_after_a_timeout_is_a_failure_of_a_named_step():
     assert row["steps"][row["failed_step"]] == "replace_instances"
 
 
+def test_the_downtime_of_a_failed_deployment_is_unplanned_and_names_it():
+    world = Deployed(single())
+
+    row = world.run(deploy("/slow", ready_timeout_s=3))
+
+    group = world.access.config().group_named("WEB")
+    (outage,) = world.access.config().outages.groups[group.id].outages
+    assert (outage.began_ms, row["number"]) == (outage.failed_ms, outage.setback.number)
+    assert f"operation {row['number']} failed" in json.dumps(world.send(api.insight.explain("WEB", about="outage")))
+
+
+def test_the_downtime_of_a_successful_deployment_is_planned():
+    world = Deployed(single())
+
+    world.run(deploy("/v2"))
+
+    group = world.access.config().group_named("WEB")
+    (outage,) = world.access.config().outages.groups[group.id].outages
+    assert (True, None) == (outage.planned, outage.failed_ms)
+
+
 def test_a_revert_clears_the_failures_of_dependents_but_not_those_of_untouched_instances():
     world = Deployed(web(more={"Front": program("/front", Dependencies=["App"])}))
 

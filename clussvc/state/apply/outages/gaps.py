@@ -9,6 +9,7 @@ from clussvc.model.config import Config
 from clussvc.model.facts.fact import code_of
 from clussvc.model.facts.nodes.networks import Unlocated
 from clussvc.model.facts.outages import ClientsCutOff, FarmRefused, NodeLost
+from clussvc.model.facts.serving import CommitsWait
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
@@ -37,7 +38,8 @@ def record_gap(recording: Recording, report: ReportServing, gap: ServingGap) -> 
     editor, key = recording.known_group(gap.group), gap.key or code_of(gap.cause)
     began_ago_ms = gap.earliest_ago_ms if gap.began_ago_ms is None else gap.began_ago_ms
     start_ms = at_ms - gap.earliest_ago_ms, at_ms - began_ago_ms, at_ms - max(0, gap.latest_ago_ms)
-    outage = replace(editor.outage(gap.cause, node.name, start_ms, planned=gap.planned), certain=gap.certain)
+    planned = gap.planned or _waits_for_maintenance(config, gap)
+    outage = replace(editor.outage(gap.cause, node.name, start_ms, planned=planned), certain=gap.certain)
     is_owner = group is not None and group.owned == node.id and node.incarnation == report.incarnation
     if gap.ended_ago_ms is not None:
         ended_ms = at_ms - max(0, gap.ended_ago_ms)
@@ -51,6 +53,15 @@ def record_gap(recording: Recording, report: ReportServing, gap: ServingGap) -> 
         causes = {**editor.track.reported, key: gap.cause}
         current = {other: causes[other] for other in editor.track.impairments if other in causes}
         editor.track = replace(editor.track, reported=current)
+
+
+def _waits_for_maintenance(config: Config, gap: ServingGap) -> bool:
+    """Return whether commits wait only for replicas on nodes that were drained or stopped on request."""
+    wait = CommitsWait.within(gap.cause)
+    if wait is None or not wait.replicas:
+        return False
+    nodes = map(config.node_named, wait.replicas)
+    return all(node is not None and (node.paused if node.up else node.stopped) for node in nodes)
 
 
 def end_reported_gaps(recording: Recording, group: Group) -> None:

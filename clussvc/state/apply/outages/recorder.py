@@ -17,7 +17,7 @@ from clussvc.model.index import changed_keys
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.ledger import DELETIONS_MAX, DeletedGroup, Ledger, Track
 from clussvc.model.outages.outage import Outage, ServiceChange
-from clussvc.state.apply.outages import gaps, losses, retired
+from clussvc.state.apply.outages import gaps, losses, retired, rollouts
 from clussvc.state.apply.outages.recording import STOPPED, Recording, wanted_resources
 from clussvc.state.apply.outages.resources import Evidence, ResourceOutages
 from clussvc.state.apply.outages.tracks import TrackEditor
@@ -65,6 +65,7 @@ def _evidence(recording: Recording) -> dict[GroupId, Evidence]:
     before, after = recording.before, recording.after
     evidence: dict[GroupId, Evidence] = defaultdict(Evidence)
     concerned = changed_keys(before.groups, after.groups)
+    concerned += rollouts.groups_of_failed_operations(recording)
     for key in changed_keys(before.resources, after.resources):
         concerned += [config.resources[key].group for config in (before, after) if key in config.resources]
     for report in recording.updates:
@@ -104,6 +105,7 @@ def _record_groups(recording: Recording, evidence: Mapping[GroupId, Evidence], l
             continue
         owner = old.owned if old is not None else None
         ResourceOutages(recording, group, reported).record(lost.get(owner) if owner is not None else None)
+        rollouts.record_failed_operation(recording, group)
         if old is not None and (owner, old.epoch) != (group.owned, group.epoch):
             gaps.end_reported_gaps(recording, group)
         if group.owned in cut_offs or gaps.NETWORK in recording.group(group).track.impairments:

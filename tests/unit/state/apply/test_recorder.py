@@ -457,6 +457,15 @@ def test_overlapping_causes_make_one_outage(cluster):
     assert [(9, 9, 9, 16)] == cluster.times()
 
 
+def test_a_wait_of_commits_is_planned_only_if_the_node_of_the_replica_is_paused(cluster):
+    cluster.gap(10, CommitsWait(replicas=("NODE2",)), 2, 1)
+    cluster.do(11, updates.PauseNode(node=N2))
+    cluster.gap(20, CommitsWait(replicas=("NODE2",)), 2, 1)
+    cluster.gap(30, CommitsWait(replicas=("NODE2", "NODE3")), 2, 1)
+
+    assert [False, True, False] == [row.planned for row in cluster.rows()]
+
+
 def test_a_finished_gap_is_placed_among_later_outages(cluster):
     cluster.fail(20, SITE)
     cluster.report(21, {SITE: ONLINE})
