@@ -11,10 +11,10 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.engine import waits
 from clussvc.api.engine.cluster import Outcome
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
-from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.model.user_input.phrases import abbreviated
@@ -159,13 +159,9 @@ def wait_for_outcome(
     answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
     session.stops = answer.get("stops", session.stops)
     several = about and not alone and WaitState(answer["progress"]) is not WaitState.FAILED  # A failure has a cause.
-    reason = describe_pending(operation.split()[1], answer["open"], answer["of"]) if several else _why(answer)
-    return WaitState(answer["progress"]), reason
-
-
-def _why(answer: Mapping[str, Any]) -> str:
-    why: str = with_text_facts(answer)["why"] if answer.get("facts") else answer["why"]
-    return why
+    if several:
+        return WaitState(answer["progress"]), describe_pending(operation.split()[1], answer["open"], answer["of"])
+    return waits.outcome_of(answer)
 
 
 def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:

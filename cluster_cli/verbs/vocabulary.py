@@ -44,6 +44,7 @@ VERBS: Final = {
     "history": "revisions",
     "clear-failures": "clear reset",
     "resume": "unpause",
+    "continue": "resume retry",
     "evict": "leave",
     "on": "enable start begin",
     "off": "disable stop end",

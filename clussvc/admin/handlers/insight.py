@@ -125,6 +125,8 @@ class InsightHandler(Handler):
         if is_outage and isinstance(target, Group | Resource | Node):
             result["outages"] = [*map(encoded, self._evidence.outages_of(target, at_ms))]
         notes = list(self._namesakes(name, result["kind"])) if target and not kind else []
+        if not about and not at_ms and not node and isinstance(target, Group | None):
+            notes += past.point_to_recent_outage(self.config, target, wall_ms())
         return {**result, "notes": notes} if notes else result
 
     def _namesakes(self, name: str, chosen: str) -> Iterator[str]:

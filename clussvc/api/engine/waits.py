@@ -42,8 +42,15 @@ def wait_for(cluster: Cluster, goal: str, names: Sequence[str], limit_s: float |
         wait_s = max(0.0, min(ROUND_S, until_s - cluster.now_s()))
         answer = cluster.call(api.cluster.progress(goal, [*names], int(wait_s * 1_000)))
         if answer["final"] or cluster.now_s() >= until_s:
-            return Outcome(WaitState(answer["progress"]), with_text_facts(answer)["why"])
+            return outcome_of(answer)
         cluster.sleep(PAUSE_S)  # A service that is shutting down answers at once.
+
+
+def outcome_of(answer: Mapping[str, Any]) -> Outcome:
+    """Return the state in an answer of ``Cluster.progress``, with its reason and what it still waits for."""
+    why = with_text_facts(answer)["why"] if answer.get("facts") else answer["why"]
+    awaited = answer.get("waits_for", "")
+    return Outcome(WaitState(answer["progress"]), why if awaited in why else f"{why} It waits for {awaited}.")
 
 
 def wait_until_online(cluster: Cluster, groups: Sequence[str], limit_s: float | None, wait: Wait = wait_for) -> Outcome:

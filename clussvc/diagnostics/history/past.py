@@ -19,8 +19,10 @@ from clussvc.diagnostics.history.outages import (
     certain_spans,
     describe_length,
     end_of,
+    is_planned,
     node_loss,
 )
+from clussvc.model.config import Config
 from clussvc.model.facts import outages as causes
 from clussvc.model.facts.changes.audit import undone_change
 from clussvc.model.facts.fact import facts_within
@@ -30,17 +32,20 @@ from clussvc.model.facts.nodes.outages import SelfFenced, UncleanStop, WatchdogR
 from clussvc.model.facts.resources.causes import ProcessEnded
 from clussvc.model.facts.resources.events import ResourceFailed
 from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.outage import Outage
 from clussvc.model.properties.common import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
-from clussvc.model.suggestions import advice
+from clussvc.model.suggestions import advice, command
 from clussvc.state.object_values import POSSIBLE_OWNERS, PRIVATE
 
 LOOKBACK_MS: Final = 30_000
 """How long before a node was declared down its own problem may have begun."""
 CHANGES_LOOKBACK_MS: Final = 86_400_000
+RECENT_OUTAGE_MS: Final = 86_400_000
 CHANGES_MAX: Final = 3
 STEPS_MAX: Final = 40
 MOVES_MAX: Final = 4
@@ -382,3 +387,16 @@ def preceding_changes(account: Account, entries: Sequence[HistoryEntry], *, is_c
     shown = f" ({CHANGES_MAX} of {len(others)})" if others[CHANGES_MAX:] else ""
     yield f"{'Other changes' if suspects else 'Changes'} in the preceding 24 hours{shown}, which may be unrelated:"
     yield from (describe_change(*each, with_undo=False) for each in others[:CHANGES_MAX])
+
+
+def point_to_recent_outage(config: Config, group: Group | None, now_ms: int) -> Iterator[str]:
+    """Name the command that explains the last outage of a group, or of any, if it was a failure within a day."""
+    groups = (group, *config.instances_of(group.id)) if group else config.groups.values()
+    tracks = (config.outages.groups.get(candidate.id) for candidate in groups)
+    last = (track.outages[-1] for track in tracks if track is not None and track.outages)
+    failures = (outage for outage in last if outage.ended_ms is not None and not is_planned(outage))
+    outage = max(failures, key=lambda failure: failure.began_ms, default=None)
+    if outage is not None and now_ms - outage.began_ms < RECENT_OUTAGE_MS:
+        name = config.groups[GroupId(outage.subject)].name
+        explain = command("explain", name, "--last")
+        yield f"{name} had an outage at {format_time(outage.began_ms)}. To explain it, run: {explain}"

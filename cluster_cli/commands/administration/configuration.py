@@ -13,7 +13,9 @@ from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.engine import waits
 from clussvc.api.requests import Change, Start
 from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.suggestions import command
 from clussvc.model.user_input import units
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
@@ -343,6 +345,7 @@ def _make_changes(
         text = ""
     if found["steps"] > 1 or not _make_at_once(session, at_once):
         _make_in_steps(session, at_once, in_steps)
+    _note_offline_groups(session, found)
     done = "The change was made."
     screen = Screen(text=f"{text}\n\n{done}" if text else done, data=data)
     started = _started_groups(found) if session.waits and session.timeout_s != 0 else []
@@ -351,6 +354,16 @@ def _make_changes(
     session.busy("Waiting for the groups to come online...")
     outcome = waits.wait_for(session.cluster, "group online", started, session.timeout_s)
     return common.after_start(session, started, outcomes.with_outcome(*outcome, screen))
+
+
+def _note_offline_groups(session: Session, difference: Mapping[str, Any]) -> None:
+    """Point out the groups that a change has created and not started."""
+    started = _started_groups(difference)
+    names = (value for value in difference["values"] if (value["kind"], value["name"]) == ("group", "Name"))
+    offline = [value["new"] for value in names if value["old"] is None and value["new"] not in started]
+    if offline:
+        start = command("group", "start", "NAME" if offline[1:] else offline[0])
+        session.note(f"Created, but not started: {abbreviated(offline, 5)}. To start a group: {start}")
 
 
 def _started_groups(difference: Mapping[str, Any]) -> list[str]:

@@ -89,6 +89,7 @@ join-token -> node add NAME
 leave NODE3 -> node evict NODE3
 pause NODE1 -> node pause NODE1
 resume NODE1 -> node resume NODE1
+patch resume -> patch continue
 login -> console
 cluster setup DEMO -> create NAME --hosts HOST,...
 resource ban APP NODE1 -> resource remove-owner APP NODE1

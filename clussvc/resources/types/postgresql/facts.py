@@ -52,8 +52,8 @@ class NoDatabase(Fact, code="postgresql-no-database"):
 
     def wording(self) -> str:
         return (
-            f"{self.path} has no usable database, and there is no primary to copy one from. Bring the primary online on"
-            " a node that has the data, or put the data there"
+            f"{self.path} has no usable database, and there is no primary to copy one from. Start the database's group:"
+            " a new database is created at its first start, and any other needs a node that has its data"
         )
 
 

@@ -249,7 +249,7 @@ groups:
     [
         ("--wait", None, 0, "The change was made."),
         ("--wait", "fails", 1, "it was told to fail"),
-        ("--timeout 1", "hangs", 8, "has not finished starting"),
+        ("--timeout 1", "hangs", 8, "has not finished starting. It waits for"),
         ("--no-wait", "fails", 0, "The change was made."),
         ("", "fails", 0, "The change was made."),
     ],
@@ -264,6 +264,25 @@ def test_an_apply_waits_for_what_it_starts_if_asked(run, access, tmp_path, optio
     applied = run(f"config apply c.yaml {option}")
 
     assert (exit_code, True) == (applied.exit_code, text in applied.output), applied.output
+
+
+def test_an_apply_names_the_new_groups_that_it_does_not_start(run, tmp_path):
+    (tmp_path / "c.yaml").write_text(STARTING_FILE.replace("WEB: {PersistentState: online, ", "WEB: {"))
+
+    assert "not started: WEB. To start a group: cluster group start WEB" in run("config apply c.yaml").output
+    assert "not started" not in run("config apply c.yaml").output
+
+
+def test_explain_points_to_the_outage_of_a_group_that_is_online_again(run, access, tmp_path, monkeypatch):
+    monkeypatch.setattr("clussvc.admin.handlers.insight.wall_ms", access._now_ms)
+    (tmp_path / "c.yaml").write_text(STARTING_FILE)
+    run("config apply c.yaml --wait")
+    assert "--last" not in run("explain WEB").output
+
+    access.kill(access.config().node_name(access.config().group_named("WEB").owner))
+
+    assert "cluster explain WEB --last" in run("explain WEB").output
+    assert " --last" in run("explain").output
 
 
 def test_an_apply_does_not_wait_for_a_group_that_it_does_not_start(run, access, tmp_path):
