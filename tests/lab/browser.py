@@ -18,6 +18,7 @@ AXE_CORE: Final = Path("/usr/local/lib/node_modules/axe-core/axe.min.js")
 DESKTOP: Final = {"width": 1280, "height": 800}
 PHONE: Final = {"width": 375, "height": 760}
 TIMEOUT_MS: Final = 60_000
+CLOSE_MS: Final = 10_000
 
 
 @contextlib.contextmanager
@@ -42,7 +43,8 @@ def console_page(context: Any, link: str) -> Iterator[Any]:
     page, errors = context.new_page(), []
     page.on("pageerror", lambda error: errors.append(error.stack))
     page.on("console", lambda message: "Content Security" in message.text and errors.append(message.text))
-    with contextlib.closing(page):
+    with contextlib.ExitStack() as stack:
+        stack.callback(_close, page)
         page.goto(link.strip())
         try:
             yield page
@@ -50,6 +52,24 @@ def console_page(context: Any, link: str) -> Iterator[Any]:
             error.add_note(f"Script errors: {errors}\nThe page showed:\n{page.locator('body').inner_text()[:4_000]}")
             raise
     assert not errors, f"Script errors: {errors}"
+
+
+def _close(page: Any) -> None:
+    """Close a page. Playwright would wait for ever if a reload swallowed its one request, as after another sign-in."""
+    from playwright.sync_api import TimeoutError as PlaywrightTimeout
+
+    if page.is_closed():
+        return
+    session = page.context.new_cdp_session(page)
+    target = session.send("Target.getTargetInfo")["targetInfo"]["targetId"]
+    browser = page.context.browser.new_browser_cdp_session()
+    for _ in range(TIMEOUT_MS // CLOSE_MS):
+        with contextlib.suppress(PlaywrightTimeout), page.expect_event("close", timeout=CLOSE_MS):
+            browser.send("Target.closeTarget", {"targetId": target})
+        if page.is_closed():
+            break
+    browser.detach()
+    assert page.is_closed(), "the page could not be closed"
 
 
 def press(page: Any, name: str, role: str = "button") -> None:

@@ -38,9 +38,10 @@ export function leaveInAllTabs(answer) {
   leave(answer);
 }
 
-export function startSession(granted, { share = true } = {}) {
+// `replaces` says that the server has ended the other sessions of this browser.
+export function startSession(granted, { share = true, replaces = false } = {}) {
   sessionStorage.setItem("session", JSON.stringify(granted));
-  if (share) tabs.postMessage({ granted });
+  if (share) tabs.postMessage({ granted, replaces });
   pageUser ??= userOf(granted);
   if (pageUser !== userOf(granted)) return startOver();
   for (const resolve of waiting) resolve();
@@ -63,5 +64,6 @@ export function askOtherTabs() {
 tabs.onmessage = ({ data }) => {
   if (data.signedOut) leave(data.signedOut);
   if (data.wanted && session()) tabs.postMessage({ granted: session() });
-  if (data.granted && !session()) startSession(data.granted, { share: false });
+  // Take a replacement now: its sender may be reloading when this tab would find its session ended, and ask.
+  if (data.granted && (data.replaces || !session())) startSession(data.granted, { share: false });
 };

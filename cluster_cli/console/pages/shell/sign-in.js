@@ -11,7 +11,7 @@ let shown = null;
 async function enter(proof) {
   const unreachable = { answer: { error: "This node does not answer." } };
   const { answer } = await send("/enter", { ...proof, browser: browserId() }).catch(() => unreachable);
-  if (answer.ok) startSession(answer.ok);
+  if (answer.ok) startSession(answer.ok, { replaces: "ticket" in proof || "password" in proof });
   else if (!session()) showSignIn(answer);
 }
 
