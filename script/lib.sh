@@ -380,7 +380,8 @@ build_venv() {
     local python plain=()
     rm -f "$stamp"
     if ! { is_python "$venv/bin/python" && "$venv/bin/python" -m pip --version; } >/dev/null 2>&1; then
-        python=$(find_python)
+        # A link to it may be in a home directory, as with pyenv, where the other users of the tests cannot follow it.
+        python=$("$(find_python)" -c 'import os, sys; print(os.path.realpath(sys.executable))')
         say "Creating .venv with $python ($("$python" -V 2>&1)) ..."
         "$python" -m venv --clear "$venv" || fail "cannot create $venv; see the errors above"
     fi
