@@ -18,6 +18,7 @@ AXE_CORE: Final = Path("/usr/local/lib/node_modules/axe-core/axe.min.js")
 DESKTOP: Final = {"width": 1280, "height": 800}
 PHONE: Final = {"width": 375, "height": 760}
 TIMEOUT_MS: Final = 60_000
+OPERATION_TIMEOUT_MS: Final = 240_000
 CLOSE_MS: Final = 10_000
 
 
@@ -113,6 +114,13 @@ def expect_text(page: Any, text: Any, where: str = "main") -> None:
     from playwright.sync_api import expect
 
     expect(page.locator(where).last).to_contain_text(text, timeout=TIMEOUT_MS)
+
+
+def expect_done(page: Any, action: str) -> None:
+    """Wait for the success of an action that is an operation, which may restart servers and take a backup."""
+    from playwright.sync_api import expect
+
+    expect(page.locator("#toasts")).to_contain_text(f"{action}: done", timeout=OPERATION_TIMEOUT_MS)
 
 
 def wait_until_loaded(page: Any) -> None:

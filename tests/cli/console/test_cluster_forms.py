@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import SESSION_S
 from clussvc.model.errors import ClusterError
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Flag, Message
+from clussvc.state.result import with_node
 from clussvc.state.updates import AdmitNode
-from clussvc.system.syscalls import boottime_s
+from clussvc.system.syscalls import boottime_s, wall_ms
 from tests.cli.console.test_cluster_pages import open_node, states
-from tests.lab.browser import choose, confirm, expect_text, open_page, press, save
+from tests.lab.browser import choose, confirm, expect_done, expect_text, open_page, press, save
 
 pytestmark = pytest.mark.suite("services")
 
@@ -186,3 +190,54 @@ def test_an_expired_session_changes_nothing_until_the_user_signs_in_again(consol
     expect(page.locator("dialog.sign-in")).to_have_count(0)
     confirm(page, "Rename")
     assert console.access.config().name == "LATER"
+
+
+def test_the_service_of_a_node_is_restarted(console, page):
+    open_node(page, "NODE2")
+
+    choose(page, "NODE2", "Restart service")
+    confirm(page)
+
+    expect_done(page, "Restart NODE2")
+    assert {"NODE1": 0, "NODE2": 1, "NODE3": 0} == console.access.restarts
+
+
+def test_a_quarantine_is_ended(console, page):
+    console.access.kill("NODE3")
+    node = console.access.config().node_named("NODE3")
+    quarantined = replace(node, quarantined_until_ms=wall_ms() + 3_600_000)
+    console.access._config = with_node(console.access.config(), quarantined)
+    page.reload()
+    open_node(page, "NODE3")
+
+    choose(page, "NODE3", "End quarantine")
+    confirm(page)
+
+    assert not console.access.config().node_named("NODE3").quarantined_until_ms
+
+
+def test_the_functional_level_is_raised(console, page):
+    console.access._config = replace(console.access.config(), level=LEVEL_MAX - 1)
+    open_page(page, "Settings")
+
+    press(page, "Raise the functional level")
+    confirm(page)
+
+    assert LEVEL_MAX == console.access.config().level
+    expect_text(page, f"{LEVEL_MAX} of {LEVEL_MAX}")
+
+
+def test_a_property_of_ones_own_is_added_and_changed(console, page):
+    open_page(page, "Settings")
+    press(page, "Edit other properties")
+    press(page, "Add parameter")
+    page.get_by_label("Parameter name").fill("Owner")
+    page.get_by_label("Value", exact=True).fill("the <b>web</b> team")
+    save(page)
+    expect_text(page, "the <b>web</b> team")
+
+    press(page, "Edit other properties")
+    page.locator("[name=Owner]").fill("operations")
+    save(page)
+
+    assert "operations" == console.access.config().private["Owner"]

@@ -62,7 +62,7 @@ def test_an_application_is_deployed_and_operated(database, page):
     page.get_by_label("Variables").fill("RELEASE=1.2")
     browser.check_accessibility(page)
     save(page, "Deploy")
-    expect_text(page, "Deploy: done", "#toasts")
+    browser.expect_done(page, "Deploy")
     press(page, "SHOP", "link")
 
     tasks = ".card:has(h2:text('Scheduled tasks'))"
@@ -127,11 +127,11 @@ def test_a_database_is_backed_up_rebuilt_and_restored(database, page):
     page.get_by_label("Repository").fill(str(repository))
     page.get_by_label("Unencrypted").check()
     save(page)
-    expect_text(page, "Set up backups: done", "#toasts")
+    browser.expect_done(page, "Set up backups")
     for label in ("Back up now", "Test a restore"):
         press(page, label)
         save(page)
-        expect_text(page, f"{label}: done", "#toasts")
+        browser.expect_done(page, label)
     expect_text(page, "Recovered up to")
     browser.check_accessibility(page)
     press(page, "List backups")
@@ -144,7 +144,7 @@ def test_a_database_is_backed_up_rebuilt_and_restored(database, page):
     press(page, "Review")
     page.get_by_label("Type SQL to confirm").fill("SQL")
     confirm(page, "Rebuild a replica")
-    expect_text(page, "Rebuild a replica: done", "#toasts")
+    browser.expect_done(page, "Rebuild a replica")
 
     press(page, "Restore in place")
     page.get_by_label("Latest").check()
@@ -153,4 +153,4 @@ def test_a_database_is_backed_up_rebuilt_and_restored(database, page):
     expect_text(page, "cluster postgresql restore SQL --latest", "dialog")
     browser.check_accessibility(page)
     confirm(page, "Restore in place")
-    expect_text(page, "Restore in place: done", "#toasts")
+    browser.expect_done(page, "Restore in place")

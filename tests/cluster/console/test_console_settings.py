@@ -104,6 +104,23 @@ def test_the_test_mail_arrives_at_the_relay_of_the_form(formed, page, directory)
     assert received == {"logins": [["PLAIN", USER, PASSWORD]], "to": ["ops@example.test"]}
 
 
+def test_the_keys_are_rotated_and_the_user_signs_in_again(formed, page):
+    def keys():
+        return [(node.data / "keys/heartbeat.key").read_bytes() for node in formed.lab.nodes]
+
+    former = keys()
+    open_page(page, "Access")
+
+    press(page, "Rotate keys")
+    page.locator("dialog [type=submit]:enabled", has_text="Rotate keys").press("Enter")
+
+    expect(page.locator("body")).to_contain_text("The keys were rotated")
+    sign_in_again(formed, page)
+    expect_text(page, "Cluster certificates")
+    assert set(former).isdisjoint(keys())
+    formed.wait_all_up()
+
+
 def test_an_evicted_machine_joins_again_by_the_advice_that_it_gets(formed, page):
     node = formed.lab[3]
     formed.command("node", "NODE3", "/stop", "/wait")
