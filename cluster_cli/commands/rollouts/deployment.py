@@ -24,6 +24,7 @@ from cluster_cli.output import render
 
 if TYPE_CHECKING:
     from clussvc.api.results.deployments import RevisionRow
+    from clussvc.api.results.objects import ResourceRow
     from clussvc.api.results.operations import OperationPreview, OperationRow
 
 DAY_MS: Final = 86_400_000
@@ -150,6 +151,8 @@ def set_(
     if not (settings or secret_files or unset):
         raise UsageError("Give at least one NAME=VALUE.")
     row = session.call(api.resource.status(resource))[0]
+    if row["name"] == row["group"]:
+        row = _owner_of_properties(session, row, [setting.name for setting in settings] + [*unset])
     values = properties.of_new_object(
         "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, row["type"])
     )
@@ -164,6 +167,17 @@ def set_(
         row["name"], common, [*values.private], min_healthy_s, ready_timeout_s, [*unset] or None, based_on or None
     )
     return _deploy(session, start)
+
+
+def _owner_of_properties(session: Session, namesake: ResourceRow, names: Sequence[str]) -> ResourceRow:
+    """Return the only resource of a group that has these properties, or else the one that has the group's name.
+
+    In a farm, that is the load balancer, and people mean the program.
+    """
+    wanted = {name.partition(".")[0].casefold() for name in names}
+    members = (row for row in session.call(api.resource.status()) if row["group"] == namesake["group"])
+    owners = [row for row in members if wanted <= properties.quantities_of_type(session, row["type"]).keys()]
+    return owners[0] if len(owners) == 1 else namesake
 
 
 @change("deploy rollback")

@@ -107,3 +107,6 @@ def test_releases_show_their_values_their_instances_and_the_step_that_failed(con
     expect(page.locator("ol .badge")).to_have_text(["Failed"])
     expect_text(page, "(not run)", "ol li")
     browser.check_accessibility(page)
+    expect(page.locator("main").get_by_role("link", name="Output of SHOP")).to_be_visible()
+    page.locator("main").get_by_role("button", name="Explain SHOP").press("Enter")
+    expect_text(page, "Explanation of SHOP", "dialog")

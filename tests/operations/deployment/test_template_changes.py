@@ -105,6 +105,15 @@ def test_the_data_directory_of_a_running_server_is_not_set_directly(site, verb):
     assert "/var/lib/postgresql/DB" == site.resource("DB Replica").private["Folder"]
 
 
+def test_the_name_of_a_farm_stands_for_its_program_in_a_deployment(site):
+    farm = {"program": "/v1", "user": "web", "address": "10.0.0.200/24", "port": 8000}
+    site.apply({"groups": {"WEB": {"Template": {"farm": farm}}}})
+
+    site.run("deploy", "WEB", "environment=V=2", "--wait")
+
+    assert ("V=2",) == site.resource("WEB Program").private["Environment"]
+
+
 def test_the_hosts_and_the_readiness_check_of_a_farm_follow(site):
     def farm(**values):
         given = {"program": "/v1", "user": "web", "address": "10.0.0.200/24"} | values

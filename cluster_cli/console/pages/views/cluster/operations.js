@@ -7,7 +7,9 @@ import {
   table, toast,
 } from "../../widgets/index.js";
 import { stepTitle } from "../../widgets/plan.js";
+import { controlOf, outputLink } from "../groups/next-step.js";
 
+const CAUSES_MAX = 5;
 const TONES = { running: "info", succeeded: "good", cancelled: "idle", failed: "bad" };
 const STEP_TONES = { running: "info", cancelled: "idle", failed: "bad" };
 
@@ -114,6 +116,12 @@ function errorLines({ error, facts: known }) {
     .map(([label, part]) => part && h("p", h("strong", `${label}: `), part.text ?? part));
 }
 
+// Leads from a failure to the explanation and the output of each group.
+function causeLinks({ groups }) {
+  const links = (name) => [controlOf({ command: "explain", values: { name } }), " ", outputLink("group", name), " "];
+  return groups.length > 0 && h("p.next-step", groups.slice(0, CAUSES_MAX).map(links));
+}
+
 function details(operation) {
   const { number, lines, step_details: steps, error, left_behind: leftBehind } = operation;
   return [
@@ -124,6 +132,7 @@ function details(operation) {
       actions: [cancelButton(operation), abandonButton(operation), dismissButton(operation)],
     }),
     error && notice(operation.cancelled_by ? "idle" : "bad", errorLines(operation)),
+    error && !operation.cancelled_by && causeLinks(operation),
     leftBehind && notice("warn", leftBehind),
     card("Details", facts([
       ["Started", [moment(operation.started_ms), " by ", h("bdi", operation.author)]],

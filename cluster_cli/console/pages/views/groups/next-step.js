@@ -11,7 +11,7 @@ import { confirmDown } from "../cluster/node-actions.js";
 import { undoChange } from "../operations/undo.js";
 import { openAction } from "./package-actions.js";
 
-function outputLink(kind, name) {
+export function outputLink(kind, name) {
   const href = kind === "group" ? `${hrefOf(kind, name)}&tab=logs` : hrefOf(kind, name);
   return mayRun("resource logs") && h("a", { href }, "Output of ", h("bdi", name));
 }
