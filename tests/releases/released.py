@@ -53,7 +53,7 @@ os.memfd_create = lambda name, flags: ctypes.CDLL(None).memfd_create(name.encode
 os.pidfd_open = lambda pid, flags=0: _syscall(434, pid, flags)
 signal.pidfd_send_signal = lambda pidfd, number: _syscall(424, pidfd, number, 0, 0)
 """
-"""What release 0.1.0 needs, and conda-forge's Python lacks."""
+"""What releases 0.1.0 and 0.2.0 need, and conda-forge's Python lacks."""
 
 
 def released(commit: str) -> Path:
@@ -76,7 +76,7 @@ def released(commit: str) -> Path:
             half.mkdir()
             archive = subprocess.run(["git", "archive", commit], cwd=REPOSITORY, capture_output=True, check=True)
             subprocess.run(["tar", "-x"], cwd=half, input=archive.stdout, check=True)
-            if commit == RELEASES[0].commit:
+            if commit in (RELEASES[0].commit, RELEASES[1].commit):
                 with (half / "clussvc/__init__.py").open("a") as package:
                     package.write(_MISSING_CALLS)
             built = [sys.executable, "-c", _BUILD, "-q", "build_ext", "--inplace"]

@@ -66,6 +66,8 @@ UPGRADE_STEPS = {
     r"cluster config backup \S+\.zip": r"\g<0> --unencrypted",
     r"setup-backups \w+ --repository \S+": r"\g<0> --unencrypted",
     r"cluster resource unset DB SecretProperties": r"\g<0> --force",
+    r"cluster notification set Program=\"[^\"]+\"": r"\g<0> Events=warning,error,group.moved,node.up",
+    r"HELLO moved from NODE1 to NODE2": "HELLO failed over to NODE2",
 }
 """What the changelog tells the readers of the guides to change."""
 

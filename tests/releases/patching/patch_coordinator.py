@@ -105,9 +105,10 @@ class Coordinator:
         self.run(lambda: None)
         report = self.world.send(api.patch.report())
         error = self.record().progress.error
+        remedy = report["remedy"].replace("No node was left paused.", "No node stays paused because of this run.")
         return {
             "error": error and error.code,
-            "remedy": report["remedy"].partition("To continue: ")[:2],  # Each release advises its own command.
+            "remedy": remedy.partition("To continue: ")[:2],  # Each release advises its own command.
             "rows": [[row[key] for key in ("outcome", "packages", "rebooted", "notes")] for row in report["nodes"]],
             "nodes": self.world.states(),
             "groups": [[row["node"], row["state"]] for row in self.world.send(api.group.status())],
