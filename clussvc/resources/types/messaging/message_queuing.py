@@ -118,7 +118,7 @@ class MessageQueuing(ServerType):
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=3,
+        version=4,
     )
     processes_only = True
 

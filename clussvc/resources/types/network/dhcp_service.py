@@ -71,7 +71,7 @@ class DHCPService(ServerType):
             PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
         ),
         required_dependencies=("IP Address",),
-        version=2,
+        version=3,
         reloadable=True,
     )
     processes_only = True

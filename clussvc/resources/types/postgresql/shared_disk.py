@@ -155,7 +155,7 @@ class PostgreSQL(ResourceType):
             LOG_FILE,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=4,
+        version=5,
     )
     processes_only: ClassVar[bool] = True
 

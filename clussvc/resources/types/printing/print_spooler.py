@@ -83,7 +83,7 @@ class PrintSpooler(ServerType):
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=2,
+        version=3,
     )
     processes_only = True
     programs: ClassVar[Mapping[str, str]] = {"cupsd": "cups", "lpstat": "cups-client"}

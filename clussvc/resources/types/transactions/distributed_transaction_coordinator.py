@@ -74,7 +74,7 @@ class DistributedTransactionCoordinator(ServerType):
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=2,
+        version=3,
     )
     processes_only = True
     _database_errors: Mapping[str, str] = {}
