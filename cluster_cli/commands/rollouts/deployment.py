@@ -170,10 +170,12 @@ def set_(
 
 
 def _owner_of_properties(session: Session, namesake: ResourceRow, names: Sequence[str]) -> ResourceRow:
-    """Return the only resource of a group that has these properties, or else the one that has the group's name.
+    """Return the resource that is meant by a name which a group shares with one of its resources, as in a farm.
 
-    In a farm, that is the load balancer, and people mean the program.
+    If that resource would refuse these properties, it is the only other one that declares them.
     """
+    if session.call(api.resource_type.types(namesake["type"]))[0]["extensible"]:
+        return namesake
     wanted = {name.partition(".")[0].casefold() for name in names}
     members = (row for row in session.call(api.resource.status()) if row["group"] == namesake["group"])
     owners = [row for row in members if wanted <= properties.quantities_of_type(session, row["type"]).keys()]
