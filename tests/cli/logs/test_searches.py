@@ -1,9 +1,13 @@
 """Searches in the logs and the event history, from the commands to the nodes' readers."""
 
+import bz2
 import csv
+import gzip
 import io
 import json
+import lzma
 import os
+from compression import zstd
 
 import pytest
 
@@ -13,7 +17,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.model.service_log.lines import stamp
 from clussvc.monitor.logs import store
 from clussvc.service.queries import service_log
-from clussvc.service.queries.resource_logs import masking, page
+from clussvc.service.queries.resource_logs import log_file, masking, page
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from clussvc.system.service_log import reading
 from cluster_cli.commands.diagnosis import events
@@ -169,13 +173,24 @@ def test_bad_searches_are_refused(nodes, client):
         assert run_command(nodes.directory, *words, "--since", "1h", "--until", "2h").exit_code != 0
 
 
+COMPRESSORS = {".gz": gzip.compress, ".xz": lzma.compress, ".zst": zstd.compress, ".bz2": bz2.compress}
+
+
 @pytest.mark.parametrize(
-    "names", [("db.log-20260101", "db.log.1", "db.log"), ("db-Sat.log", "db-Sun.log", "db-Mon.log")]
+    "names",
+    [
+        ("db.log-20260101", "db.log.1", "db.log"),
+        ("db-Sat.log", "db-Sun.log", "db-Mon.log"),
+        ("db.log.2.xz", "db.log.1.gz", "db.log"),
+        ("db.log-20260101.bz2", "db.log-20260102.zst", "db.log"),
+    ],
 )
 def test_the_predecessors_of_a_server_log_are_read(tmp_path, names):
-    for day, name in enumerate(("db2.log", f"{names[2]}.3.gz", *names)):
+    for day, name in enumerate(("db2.log", *names)):
         times_s = [86_400 * day + second for second in (1, 2, 3)]
-        (tmp_path / name).write_text("".join(f"{stamp(1_000 * at_s)} UTC {name}\n\tdetail\n" for at_s in times_s))
+        text = "".join(f"{stamp(1_000 * at_s)} UTC {name}\n\tdetail\n" for at_s in times_s)
+        compress = COMPRESSORS.get((tmp_path / name).suffix, bytes)
+        (tmp_path / name).write_bytes(compress(text.encode()))
         os.utime(tmp_path / name, (times_s[-1], times_s[-1]))
     log = LogFile(tmp_path / names[2])
 
@@ -185,7 +200,24 @@ def test_the_predecessors_of_a_server_log_are_read(tmp_path, names):
     assert [entry.text for entry in entries] == [entry.text for entry in log.backwards()][::-1]
     assert entries[3:] == [*log.after(entries[2].position, 0)]
     assert entries[8:] == [*log.after("", entries[8].at_ms)]
-    assert ([f"{names[2]}.3.gz"], []) == (log.compressed_since(0), log.compressed_since(entries[0].at_ms))
+    assert not log.problem
+
+
+@pytest.mark.parametrize("suffix", COMPRESSORS)
+@pytest.mark.parametrize("fault", ["truncated", "not compressed", "too large"])
+def test_a_compressed_log_that_is_read_in_part_is_named(tmp_path, monkeypatch, suffix, fault):
+    text = b"old\n" * 40_000
+    packed = COMPRESSORS[suffix](text)
+    (tmp_path / f"db.log.1{suffix}").write_bytes({"truncated": packed[:-9], "not compressed": text}.get(fault, packed))
+    (tmp_path / "db.log").write_text("new\n")
+    if fault == "too large":
+        monkeypatch.setattr(log_file, "DECOMPRESSED_BYTES_MAX", 1_000)
+    log = LogFile(tmp_path / "db.log")
+
+    *old, new = (entry.text for entry in log.after("", 0))
+
+    assert "new" == new and {*old} <= {"old"}
+    assert f"db.log.1{suffix}" in log.problem
 
 
 def test_a_position_within_a_line_does_not_return_its_rest(tmp_path):

@@ -12,38 +12,41 @@ import itertools
 import os
 import re
 import stat
+import tempfile
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import BinaryIO, Final
 
 from clussvc.model.service_log.resource_logs import LogEntry
+from clussvc.service.queries.resource_logs import compressed
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.line_files import BLOCK_BYTES, lines_backwards, lines_from
 
 _TIME: Final = re.compile(rb"(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?) ?(UTC|GMT|Z|[+-]\d\d(?::?\d\d)?)?")
 _DATE: Final = re.compile(r"\d{4}-\d\d-\d\d(?:_\d{6})?|\b(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)\b")
 """The part of a name by which a server that rotates its own log tells the files apart."""
-_COMPRESSED: Final = (".gz", ".xz", ".zst", ".bz2")
-_ROTATION_SUFFIX: Final = rf"(?:\.\d{{1,4}}|-\d{{8,10}})?(?:{'|'.join(map(re.escape, _COMPRESSED))})?"
+_ROTATION_SUFFIX: Final = rf"(?:\.\d{{1,4}}|-\d{{8,10}})?(?:{'|'.join(map(re.escape, compressed.SUFFIXES))})?"
 """What logrotate appends."""
 UNDATED_LINES_MAX: Final = 2_000
 """How far the search for a time looks for a line that has one."""
+DECOMPRESSED_BYTES_MAX: Final = 512 << 20
 
 _File = tuple[GuardedPath, os.stat_result]
 
 
 class LogFile:
-    """The file at a path, and its uncompressed predecessors in the same directory."""
+    """The file at a path, and its predecessors in the same directory."""
 
     def __init__(self, path: Path) -> None:
         self._path = GuardedPath(path)
+        self.problem = ""
+        """Why a compressed file has been read only in part."""
 
     def backwards(self) -> Iterator[LogEntry]:
         """Yield the entries from the newest to the oldest. Raises OSError."""
         for path, _ in reversed(self._files()):
-            with contextlib.suppress(FileNotFoundError), _open(path) as file:
-                status = os.fstat(file.fileno())
+            with contextlib.suppress(FileNotFoundError), self._open_text(path) as (file, status):
                 at_ms = _modified_ms(status)
                 for end, line in lines_backwards(file):
                     at_ms = _time_of(line) or at_ms
@@ -59,24 +62,31 @@ class LogFile:
         else:
             files = [(path, status) for path, status in files[:-1] if _modified_ms(status) >= since_ms] + files[-1:]
         for path, _ in files:
-            with contextlib.suppress(FileNotFoundError), _open(path) as file:
-                status = os.fstat(file.fileno())
-                if inode == status.st_ino and offset <= status.st_size:
+            with contextlib.suppress(FileNotFoundError), self._open_text(path) as (file, status):
+                if inode == status.st_ino and offset <= file.seek(0, os.SEEK_END):
                     start = _line_start(file, offset)
                 else:
-                    start = _offset_since(file, since_ms) if since_ms and not position else 0
+                    start = _offset_since(file, status, since_ms) if since_ms and not position else 0
                 for end, line in lines_from(file, start):
                     at_ms = _time_of(line) or at_ms or _modified_ms(status)
                     yield _entry(status.st_ino, end, at_ms, line)
 
-    def compressed_since(self, since_ms: int) -> list[str]:
-        """Return the names of the compressed predecessors that were written after that time."""
-        recent = (path for path, status in self._predecessors() if _modified_ms(status) >= since_ms)
-        return [path.name for path in recent if path.suffix in _COMPRESSED]
+    @contextlib.contextmanager
+    def _open_text(self, path: GuardedPath) -> Iterator[tuple[BinaryIO, os.stat_result]]:
+        """Open a file, or a decompressed copy in which seeking is cheap. The status is that of the original."""
+        with _open(path) as file:
+            status = os.fstat(file.fileno())
+            if path.suffix not in compressed.SUFFIXES:
+                yield file, status
+                return
+            with tempfile.TemporaryFile() as copy:
+                if cause := compressed.decompress(file, path.suffix, copy, DECOMPRESSED_BYTES_MAX):
+                    self.problem = f"{path.name} is read only in part ({cause})"
+                yield copy, status
 
     def _files(self) -> list[_File]:
-        """Return the files that can be read, oldest first."""
-        files = [(path, status) for path, status in self._predecessors() if path.suffix not in _COMPRESSED]
+        """Return the files, oldest first."""
+        files = self._predecessors()
         with contextlib.suppress(FileNotFoundError):
             files.append((self._path, self._path.stat()))
         return files
@@ -119,9 +129,8 @@ def _line_start(file: BinaryIO, offset: int) -> int:
     return file.tell()
 
 
-def _offset_since(file: BinaryIO, since_ms: int) -> int:
+def _offset_since(file: BinaryIO, status: os.stat_result, since_ms: int) -> int:
     """Return the offset of the first line from that time on. Lines without a time go with the line before them."""
-    status = os.fstat(file.fileno())
 
     def next_dated(offset: int) -> tuple[int, int]:
         """Return the offset and the time of the next line with a time, or else the end of the search and 0."""
@@ -135,7 +144,7 @@ def _offset_since(file: BinaryIO, since_ms: int) -> int:
     def is_in_period(offset: int) -> bool:
         return (next_dated(offset)[1] or _modified_ms(status)) >= since_ms
 
-    offset = bisect.bisect_left(range(status.st_size), True, key=is_in_period)
+    offset = bisect.bisect_left(range(file.seek(0, os.SEEK_END)), True, key=is_in_period)
     return next_dated(offset)[0] if offset else 0
 
 

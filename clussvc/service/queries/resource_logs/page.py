@@ -97,17 +97,18 @@ class _Page:
             count = self._question["lines"]
             positions = {} if count is None else self._positions_before_last(count)
         entries, more = self._entries_after(positions)
-        problem = self._problem or self._describe_unsearched()
+        problem = self._problem or self._partly_read_file()
         return {"positions": positions, "entries": entries, "more": more, "problem": problem, "searched": True}
 
     def _entries_after(self, positions: Mapping[str, str]) -> tuple[list[_SentEntry], bool]:
         """Return the matching entries of one page, and whether there may be more."""
         streams = [self._forwards(key, log, positions.get(key, "")) for key, log in self._logs.items()]
-        deadline_s = time.monotonic() + SEARCH_S
+        deadline_s = 0.0
         room, more = PAGE_BYTES_MAX, False
         sent: list[_SentEntry] = []
         passed_over: dict[str, LogEntry] = {}
         for key, entry in heapq.merge(*streams, key=lambda keyed: keyed[1].at_ms):
+            deadline_s = deadline_s or time.monotonic() + SEARCH_S  # Opening a compressed file may take as long.
             if room <= 0 or (passed_over and time.monotonic() > deadline_s):
                 more = True
                 break
@@ -165,13 +166,9 @@ class _Page:
         except (OSError, ValueError) as error:
             self._problem = readable(f"a log cannot be read: {error_text(error)}")
 
-    def _describe_unsearched(self) -> str:
-        """Name a compressed file that may have lines of the period, if this is a search."""
-        if not self._search.words and not self._since_ms:
-            return ""
+    def _partly_read_file(self) -> str:
         files = (log for log in self._logs.values() if isinstance(log, LogFile))
-        name = next((name for log in files for name in log.compressed_since(self._since_ms)), "")
-        return name and readable(f"compressed files such as {name} are not read")
+        return next((readable(log.problem) for log in files if log.problem), "")
 
 
 def _first(stream: Iterator[tuple[str, LogEntry]]) -> Iterator[tuple[str, LogEntry]]:
