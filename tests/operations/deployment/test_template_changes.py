@@ -3,6 +3,7 @@
 import pytest
 
 from tests.operations.deployment.test_short_forms import shop, site
+from tests.operations.scenarios.deployment import program
 
 __all__ = ["site"]
 
@@ -112,6 +113,16 @@ def test_the_name_of_a_farm_stands_for_its_program_in_a_deployment(site):
     site.run("deploy", "WEB", "environment=V=2", "--wait")
 
     assert ("V=2",) == site.resource("WEB Program").private["Environment"]
+
+
+def test_a_script_with_the_name_of_its_group_keeps_an_undeclared_property(site):
+    script = {"Type": "Generic Script", "Parameters": {"ScriptFilepath": "/srv/job.py"}}
+    site.deploy({"groups": {"JOB": {"Resources": {"JOB": script, "App": program("/v1")}}}})
+
+    site.run("deploy", "JOB", "CurrentDirectory=/srv", "--min-healthy", "0", "--wait")
+
+    assert "/srv" == site.resource("JOB").private["CurrentDirectory"]
+    assert "CurrentDirectory" not in site.resource("App").private
 
 
 def test_the_hosts_and_the_readiness_check_of_a_farm_follow(site):
