@@ -161,7 +161,7 @@ def test_an_earlier_instance_that_fails_reverts_only_the_replaced_ones():
 
     row = world.run(deploy("/v2"), once(on_trial(world, "/v2", 2), lambda: world.access.crash("App#1")))
 
-    assert "'WEB#1' on NODE1 became unhealthy after it was replaced" in row["error"]["message"]
+    assert "'WEB' on NODE1 became unhealthy after it was replaced" in row["error"]["message"]
     assert started(world, "/v1") == ["NODE2", "NODE1"]
     assert world.access.running() == dict.fromkeys(NODES, "/v1")
 

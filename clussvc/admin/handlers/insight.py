@@ -26,7 +26,6 @@ from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.explain.causes import own_problems, underlying_problems
 from clussvc.diagnostics.explain.network_loss import describe_network
 from clussvc.diagnostics.history import operations, past, patterns
-from clussvc.diagnostics.history.causes import configured_name
 from clussvc.diagnostics.observed import is_current, nodes_without_lease, unreachable_nodes
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
@@ -37,7 +36,7 @@ from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.facts.changes.audit_entries import ConsoleLinkIssued
 from clussvc.model.messages import Listed, Message
-from clussvc.model.objects.groups import Group
+from clussvc.model.objects.groups import Group, configured_name
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource

@@ -10,7 +10,7 @@ from typing import Final
 
 from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
 from clussvc.model.facts.resources.causes import ProcessExited
-from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.state.object_values import PRIVATE
 
@@ -31,12 +31,6 @@ class Suspect:
     """Whether the property has been changed again since that failure."""
     node: str = ""
     """The node of the failure, if the resource has run with the change on another one."""
-
-
-def configured_name(name: str) -> str:
-    """Return the name under which an object's changes are recorded. For an instance, that is its parent's."""
-    parent, _, number = name.rpartition(INSTANCE_SIGN)
-    return parent if parent and number.isdecimal() else name
 
 
 def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor: int) -> Suspect | None:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_cause, likely_cause_on_node
+from clussvc.diagnostics.history.causes import Suspect, likely_cause, likely_cause_on_node
 from clussvc.diagnostics.history.outages import (
     NOTABLE_MS,
     SLACK_MS,
@@ -33,7 +33,7 @@ from clussvc.model.facts.resources.causes import ProcessEnded
 from clussvc.model.facts.resources.events import ResourceFailed
 from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.ids import GroupId
-from clussvc.model.objects.groups import Group
+from clussvc.model.objects.groups import Group, configured_name
 from clussvc.model.outages.outage import Outage
 from clussvc.model.properties.common import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange

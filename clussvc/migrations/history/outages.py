@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.diagnostics.history.causes import configured_name
 from clussvc.migrations.history.losses import Onset
 from clussvc.migrations.history.sentences import DELETED, RECONNECTED, delay_of
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.records import HistoryEntry, Record
 
 NETWORK: Final = ""

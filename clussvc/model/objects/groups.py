@@ -24,6 +24,12 @@ AUTOMATIC_DELAY_MS_MAX = 120_000
 """The longest wait under ``FailoverDelay=auto``."""
 
 
+def configured_name(name: str) -> str:
+    """Return the name that the administrator gave to an object. For an instance, that is its parent's."""
+    parent, _, number = name.rpartition(INSTANCE_SIGN)
+    return parent if parent and number.isdecimal() else name
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:
     """A pending move: a change of ownership that is decided and waits for the owner to release the group."""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.phrases import abbreviated
 
@@ -15,6 +16,11 @@ LIST_LENGTH_MAX: Final = 300
 def listed(names: Sequence[str]) -> str:
     """Join the first names, and count the rest."""
     return abbreviated(names, _fitting(names, LIST_LENGTH_MAX))
+
+
+def listed_groups(names: Iterable[str]) -> str:
+    """Join the names of groups. Instances have the name of their parallel group."""
+    return listed([*dict.fromkeys(map(configured_name, names))])
 
 
 def joined(sentences: Sequence[str], length_max: int = 1_500) -> str:

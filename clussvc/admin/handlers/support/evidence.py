@@ -11,7 +11,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.diagnostics.history import absences, operations, past
 from clussvc.diagnostics.history.availability import Availability
-from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
+from clussvc.diagnostics.history.causes import Suspect, standing_cause
 from clussvc.diagnostics.history.coverage import describe_gaps, describe_periods, describe_trimmed, missing_periods
 from clussvc.diagnostics.history.names import RENAMES, TRANSFERS, GroupNames, with_former_names
 from clussvc.diagnostics.history.outages import (
@@ -30,7 +30,7 @@ from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.facts.nodes.down import AnnouncedStop, Excluded
 from clussvc.model.facts.nodes.releasing import QuorumLoss
 from clussvc.model.facts.outages import NodeLost
-from clussvc.model.objects.groups import INSTANCE_SIGN, Group
+from clussvc.model.objects.groups import INSTANCE_SIGN, Group, configured_name
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.availability import TimelineRow

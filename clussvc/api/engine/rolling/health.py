@@ -14,7 +14,7 @@ from clussvc.api.engine.rolling.instances import Instance, Place, Rollout
 from clussvc.api.engine.rolling.state import ROLLOUT, including
 from clussvc.api.engine.run import Run
 from clussvc.model.facts.resources.reports import FailureReport, split_output
-from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 
@@ -104,9 +104,9 @@ def unhealthy(run: Run, instance: Instance, problem: str, cause: str, status: in
     state = ROLLOUT.load(run)
     ROLLOUT.save(run, replace(state, broken=including(state.broken, instance.group)))
     error, output = split_output(cause)
-    logs = command("logs", instance.group.partition(INSTANCE_SIGN)[0])
+    logs = command("logs", configured_name(instance.group))
     report = FailureReport(
-        error=f"'{instance.group}' on {instance.node} {problem}. {error.rstrip('.')}.",
+        error=f"{instance.label} {problem}. {error.rstrip('.')}.",
         output=output,
         next_step=f"For the full output, run: {logs}",
     )
@@ -120,7 +120,7 @@ def _failure_since(instance: Instance, known_ms: int) -> str:
 
 
 def _report_failed_check(run: Run, instance: Instance) -> None:
-    run.progress(f"'{instance.group}' on {instance.node} has not passed its last check. Waiting for the next ones...")
+    run.progress(f"{instance.label} has not passed its last check. Waiting for the next ones...")
 
 
 def _check_now(run: Run, rollout: Rollout, instances: Sequence[Instance]) -> dict[str, str]:
@@ -217,7 +217,7 @@ class _Watch:
         if self._reported != (instance.place, goal):  # The cause may change with every attempt of a check.
             self._reported = instance.place, goal
             cause = instance.failed_check or instance.doubt
-            self._run.progress(f"Waiting for '{instance.group}' on {instance.node} to {goal}. {cause}".strip())
+            self._run.progress(f"Waiting for {instance.label} to {goal}. {cause}".strip())
 
     def _require_in_time(self, late: Sequence[Instance], waited_s: float, limit_s: float | None) -> None:
         if limit_s is None or waited_s < limit_s:

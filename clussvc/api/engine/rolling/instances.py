@@ -12,6 +12,7 @@ from clussvc.api.engine.run import Run
 from clussvc.api.engine.typed_state import from_json
 from clussvc.model.facts.fact import Text
 from clussvc.model.facts.texts import with_facts
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.resources.deployments import DrainedHost
 
 Place = tuple[str, str]
@@ -59,6 +60,11 @@ class Instance:
     def place(self) -> Place:
         """Its name and its node."""
         return self.group, self.node
+
+    @property
+    def label(self) -> str:
+        """What messages call it."""
+        return f"'{configured_name(self.group)}' on {self.node}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

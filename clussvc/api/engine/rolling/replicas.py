@@ -53,7 +53,7 @@ def move_users_away(run: Run, parent: str, instance: Instance, limit_s: float | 
         _require(waits.wait_for(run, "group offline", state.stopped, limit_s))
     staying = users()
     if staying:
-        problem = f"No other node took over {', '.join(staying)}, which would fail while '{name}' restarts"
+        problem = f"No other node took over {', '.join(staying)}, which would fail while {instance.label} restarts"
         reason = waits.rows_of(run, staying)[0].get("because")
         if reason:
             problem += f" ({reason})"

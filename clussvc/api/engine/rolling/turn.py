@@ -15,6 +15,7 @@ from clussvc.api.engine.rolling.instances import Instance, Lost, Rollout
 from clussvc.api.engine.rolling.state import REPLICAS, ROLLOUT, Turn, TurnPhase, current_turn, including
 from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
+from clussvc.model.objects.groups import configured_name
 from clussvc.model.win32 import Win32
 
 COVER_S: Final = 60.0
@@ -117,7 +118,7 @@ def _take_out(run: Run, rollout: Rollout, instance: Instance) -> None:
         if any(other.serves for other in rollout.instances(run) if other.group != name):
             break
         if run.now_s() - began_s >= COVER_S:
-            problem = f"'{name}' on {instance.node} is the only instance that serves, so it was not restarted."
+            problem = f"{instance.label} is the only instance that serves, so it was not restarted."
             raise Failed(Win32.RESOURCE_FAILED, problem, "last-instance")
         run.progress(f"Only {instance.node} serves. Waiting up to {COVER_S:.0f} s for another instance...")
         run.sleep(RETRY_PAUSE_S)
@@ -183,7 +184,8 @@ def _restart_after_reload(run: Run, rollout: Rollout, instance: Instance) -> boo
     turn = current_turn(run)
     for name in turn.reloads:
         if name in instance.rejected:
-            raise health.unhealthy(run, instance, "did not accept the change", f"{name} {instance.rejected[name]}")
+            cause = f"{configured_name(name)} {instance.rejected[name]}"
+            raise health.unhealthy(run, instance, "did not accept the change", cause)
     due = [name for name in turn.reloads if name in instance.restart_pending or name in turn.restarts]
     if not due:
         return False

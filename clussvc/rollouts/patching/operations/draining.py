@@ -9,7 +9,7 @@ from typing import Final
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.engine.cluster import Failed, WaitState
-from clussvc.model.patching.sentences import joined, listed
+from clussvc.model.patching.sentences import joined, listed_groups
 from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
@@ -76,7 +76,7 @@ def empty(patch: PatchRun) -> None:
 
 def _require_gone(node: str, groups: Sequence[str]) -> None:
     if groups:
-        problem = f"{listed(groups)} did not leave {node}. For the cause: {command('explain', groups[0])}"
+        problem = f"{listed_groups(groups)} did not leave {node}. For the cause: {command('explain', groups[0])}"
         raise Failed(Win32.INVALID_STATE, problem, "drain-failed")
 
 

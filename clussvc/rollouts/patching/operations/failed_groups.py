@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.engine.cluster import POLL_INTERVAL_S, Cluster, Failed, Outcome, WaitState
-from clussvc.model.patching.sentences import LIST_LENGTH_MAX, joined, listed
+from clussvc.model.objects.groups import configured_name
+from clussvc.model.patching.sentences import LIST_LENGTH_MAX, joined, listed, listed_groups
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.suggestions import command
 from clussvc.rollouts.patching.operations import report, trials
@@ -46,7 +47,7 @@ def add_notes(patch: PatchRun) -> None:
         groups = sorted({group for group, failed_on in failed if failed_on == node})
         if groups:
             verb = "has" if len(groups) == 1 else "have"
-            report.add_note(patch, f"{listed(groups)} {verb} failed there.", node)
+            report.add_note(patch, f"{listed_groups(groups)} {verb} failed there.", node)
     if failed and not patch.turn.is_updated and not patch.turn.phase.is_final:
         report.add_note(patch, "It was not updated.")
 
@@ -60,14 +61,21 @@ def describe(patch: PatchRun) -> str:
     rows = [row for row in waits.all_rows(patch.run) if row["name"] in groups]
     if not rows:
         return ""
-    places = [f"{row['name']} is not online." for row in rows if row["state"] != "Online"]
-    places += [f"{row['name']} is online on {row['node']}." for row in rows if row["state"] == "Online"]
+    places = [_place_of(row) for row in sorted(rows, key=lambda row: row["state"] == "Online")]
     nodes = list(dict.fromkeys(node for _, node in failed))
     first_group, _ = failed[0]
     return (
         f"{joined(places, LIST_LENGTH_MAX)} Repair {listed(nodes)}, or downgrade the software there. "
-        f"To find the cause: {command('explain', first_group, '--last')}."
+        f"To find the cause: {command('explain', configured_name(first_group), '--last')}."
     )
+
+
+def _place_of(row: Mapping[str, Any]) -> str:
+    name = configured_name(row["name"])
+    if row["state"] == "Online":
+        return f"{name} is online on {row['node']}."
+    is_placed_instance = name != row["name"] and row["node"]
+    return f"{name} is not online on {row['node']}." if is_placed_instance else f"{name} is not online."
 
 
 def move_back(patch: PatchRun, *, may_resume: bool) -> None:

@@ -13,7 +13,8 @@ from clussvc.api.engine.cluster import Cluster, Failed, Outcome
 from clussvc.api.engine.rolling.health import await_healthy
 from clussvc.api.engine.rolling.instances import Instance, Lost, Rollout
 from clussvc.api.engine.typed_state import from_json
-from clussvc.model.patching.sentences import listed
+from clussvc.model.objects.groups import configured_name
+from clussvc.model.patching.sentences import listed_groups
 from clussvc.rollouts.patching.operations.patch_run import PatchRun
 from clussvc.rollouts.patching.operations.state import Trial
 
@@ -74,7 +75,7 @@ def require_sound(patch: PatchRun, *, only_trial: bool = False) -> None:
     if counted:
         first = counted[0]
         when = " after that node was patched" if patch.state.is_patched(first.node) else ""
-        problem = f"Group {first.group} has failed on {first.node}{when}. {first.cause}."
+        problem = f"Group {configured_name(first.group)} has failed on {first.node}{when}. {first.cause}."
         raise Failed(waits.STATUS_RESOURCE_FAILED, problem, "group-failed")
 
 
@@ -111,15 +112,15 @@ def watch(patch: PatchRun, groups: Sequence[str], *, only_trial: bool = False) -
         return instances
 
     for _ in range(WATCHES_MAX):
-        patch.announce_wait(limit_s, f"for {listed(groups)} to be healthy")
+        patch.announce_wait(limit_s, f"for {listed_groups(groups)} to be healthy")
         with contextlib.suppress(Lost):
             healthy_s = max(instance.min_healthy_s for instance in poll())
             await_healthy(patch.run, watched, poll, healthy_s, known_failures)
             return
         # They have no owner for a moment, or somebody has stopped them.
-        patch.announce_wait(limit_s, f"for {listed(groups)} to be online")
+        patch.announce_wait(limit_s, f"for {listed_groups(groups)} to be online")
         waits.require(wait_until_online(patch, groups, limit_s), "", "group-failed")
         if not watched.instances(patch.run):
             return
-    problem = f"{listed(groups)} stopped or moved {WATCHES_MAX} times while being watched."
+    problem = f"{listed_groups(groups)} stopped or moved {WATCHES_MAX} times while being watched."
     raise Failed(waits.STATUS_RESOURCE_FAILED, problem, "group-failed")
