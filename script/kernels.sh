@@ -11,22 +11,25 @@ newest() { # The version that linux-image-amd64 depends on.
     apt-cache depends linux-image-amd64 | sed -n 's/.*Depends: linux-image-\([^ ]*\).*/\1/p' | head -n 1
 }
 
-unpack() { # Replace the directory $2 by the files of the package $1.
-    local folder
+unpack_once() { # Unpack the packages $2... into $kernels/$1. Only guests use them; nothing on the host is started.
+    local target=$kernels/$1 folder package
+    shift
+    [[ ! -e $target/unpacked ]] || return 0
     folder=$(mktemp -d)
     # apt downloads as an unprivileged user.
     chmod 755 "$folder"
-    (cd "$folder" && apt-get -qq download "$1") || fail "cannot download $1"
-    rm -rf "${2:?}"
-    mkdir -p "$2"
-    dpkg-deb --extract "$folder"/*.deb "$2"
+    (cd "$folder" && apt-get -qq download "$@") || fail "cannot download $*"
+    rm -rf "$target"
+    mkdir -p "$target"
+    for package in "$folder"/*.deb; do dpkg-deb --extract "$package" "$target"; done
     rm -r "$folder"
+    touch "$target/unpacked"
 }
 
 get_kernel() { # Unpack the kernel of version $1 below $kernels, once.
     local version=$1
     [[ ! -e $kernels/$version/complete ]] || return 0
-    unpack "linux-image-$version" "$kernels/$version"
+    unpack_once "$version" "linux-image-$version"
     # Since Debian 13 the modules are in /usr/lib.
     [[ -e $kernels/$version/lib ]] || ln -s usr/lib "$kernels/$version/lib"
     # modprobe needs this index.
@@ -36,11 +39,8 @@ get_kernel() { # Unpack the kernel of version $1 below $kernels, once.
 
 use_user_mode_kernel() { # Unpack User-mode Linux below $kernels, once, and set $version and what make_initramfs needs.
     local folder=$kernels/user-mode
-    if [[ ! -e $folder/complete ]]; then
-        unpack user-mode-linux "$folder"
-        ln -s usr/lib/uml "$folder/lib"
-        touch "$folder/complete"
-    fi
+    unpack_once user-mode user-mode-linux
+    ln -sfn usr/lib/uml "$folder/lib"
     version=$(basename "$folder"/lib/modules/*)
     ln -sfn user-mode "$kernels/$version"
     modules=(overlay)
