@@ -245,11 +245,18 @@ def bad_property(owner: str, name: str, reason: str) -> Report:
     )
 
 
-def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
+def unknown_property(kind: str, owner: str, name: str, known: Iterable[str]) -> Report:
     """A common property of that name does not exist."""
     names = list(known)
     if meant := closest_name(name, names):
         remedy = Message("Did you mean {meant!r}?", meant=meant)
+    elif kind == "group":
+        remedy = Message(
+            "If it belongs to a resource of the group, set it there. A private property of the group itself needs"
+            " {option}, or Parameters in a file. The common properties are: {known}.",
+            known=_listed(names),
+            option=Flag("private"),
+        )
     else:
         remedy = Message(
             "If it is a private property, put it under Parameters in a file, or use {option} in a command or"

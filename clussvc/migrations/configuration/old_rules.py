@@ -132,7 +132,7 @@ def _set_common(config: Config, update: Any, handler: Handler) -> Result:
         for name, value in values.items():
             folded = name.casefold()
             if folded in later:
-                return unknown_property(f"the {kind}", name, [])
+                return unknown_property(kind, f"the {kind}", name, [])
             if value is None:
                 values[name] = defaults.get(folded)
             elif _is_later_value(config.level, kind, folded, str(value).lower()):

@@ -32,7 +32,7 @@ def common_changes(
         known = find_property(kind, name)
         if known is None or known.level > level:
             names = [each.name for each in PROPERTIES[kind] if not each.read_only and each.level <= level]
-            return unknown_property(owner, name, names)
+            return unknown_property(kind, owner, name, names)
         if known.read_only:
             return read_only_property(owner, known.name)
         stored = convert(known, known.default if value is None else value)

@@ -12,6 +12,7 @@ from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import operations, preview, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
@@ -146,20 +147,19 @@ def set_(
 ) -> Screen:
     """Roll out properties of a resource, and revert them if it fails.
 
-    'cluster deploy RESOURCE NAME=VALUE' is enough.
+    'cluster deploy RESOURCE NAME=VALUE' is enough. The name of a group stands for its resource with these properties.
     """
     if not (settings or secret_files or unset):
         raise UsageError("Give at least one NAME=VALUE.")
-    row = session.call(api.resource.status(resource))[0]
-    if row["name"] == row["group"]:
-        row = _owner_of_properties(session, row, [setting.name for setting in settings] + [*unset])
+    names = [*(setting.name for setting in settings), *unset, *(entry.partition("=")[0] for entry in secret_files)]
+    row = _owner_of_properties(session, resource, names)
     values = properties.of_new_object(
         "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, row["type"])
     )
     common = [*values.common]
     if values.secret:
         secret_values.check_marks(session, values, ())
-        rows = session.call(api.resource.properties(resource))
+        rows = session.call(api.resource.properties(row["name"]))
         marked: Any = next(one["value"] for one in rows if one["name"] == SECRET_PROPERTIES)
         common.append(secret_values.marks_assignment([*marked, *values.secret]))
     based_on = [*session.based_on] if session.level >= EDITS_LEVEL else []
@@ -169,17 +169,35 @@ def set_(
     return _deploy(session, start)
 
 
-def _owner_of_properties(session: Session, namesake: ResourceRow, names: Sequence[str]) -> ResourceRow:
-    """Return the resource that is meant by a name which a group shares with one of its resources, as in a farm.
+def _owner_of_properties(session: Session, name: str, property_names: Sequence[str]) -> ResourceRow:
+    """Return the resource with that name, or the only one in the group with that name that declares these properties.
 
-    If that resource would refuse these properties, it is the only other one that declares them.
+    A resource with the name of its group, as in a farm, is meant unless it would refuse them and another would not.
     """
-    if session.call(api.resource_type.types(namesake["type"]))[0]["extensible"]:
+    try:
+        namesake = session.call(api.resource.status(name))[0]
+    except CommandRefused:
+        members = [row for row in session.call(api.resource.status()) if row["group"].casefold() == name.casefold()]
+        if not members:
+            raise
+        owners = _declaring(session, members, property_names) or members
+        if len(owners) > 1:
+            choices = abbreviated([repr(row["name"]) for row in owners], NAMES_SHOWN)
+            raise UsageError(f"{name!r} is a group. Name one of its resources instead: {choices}.") from None
+        return owners[0]
+    if (
+        namesake["name"] != namesake["group"]
+        or session.call(api.resource_type.types(namesake["type"]))[0]["extensible"]
+    ):
         return namesake
-    wanted = {name.partition(".")[0].casefold() for name in names}
-    members = (row for row in session.call(api.resource.status()) if row["group"] == namesake["group"])
-    owners = [row for row in members if wanted <= properties.quantities_of_type(session, row["type"]).keys()]
+    members = [row for row in session.call(api.resource.status()) if row["group"] == namesake["group"]]
+    owners = _declaring(session, members, property_names)
     return owners[0] if len(owners) == 1 else namesake
+
+
+def _declaring(session: Session, rows: Sequence[ResourceRow], property_names: Sequence[str]) -> list[ResourceRow]:
+    wanted = {name.partition(".")[0].casefold() for name in property_names}
+    return [row for row in rows if wanted <= properties.quantities_of_type(session, row["type"]).keys()]
 
 
 @change("deploy rollback")

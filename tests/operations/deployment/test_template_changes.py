@@ -115,6 +115,22 @@ def test_the_name_of_a_farm_stands_for_its_program_in_a_deployment(site):
     assert ("V=2",) == site.resource("WEB Program").private["Environment"]
 
 
+def test_the_name_of_a_group_stands_for_its_only_program_in_a_deployment(site):
+    site.deploy(application())
+
+    site.run("deploy", "set", "shop", "CommandLine=/v2", "--wait")
+
+    assert "/v2" == site.resource("SHOP Program").private["CommandLine"]
+
+
+def test_a_deployment_does_not_choose_between_the_programs_of_a_group(site):
+    site.deploy({"groups": {"SHOP": {"Resources": {"App": program("/v1"), "Worker": program("/v1")}}}})
+
+    assert "'App', 'Worker'" in site.run("deploy", "SHOP", "CommandLine=/v2", "--wait", fails=True)
+
+    assert {"/v1"} == {site.resource(name).private["CommandLine"] for name in ("App", "Worker")}
+
+
 def test_a_script_with_the_name_of_its_group_keeps_an_undeclared_property(site):
     script = {"Type": "Generic Script", "Parameters": {"ScriptFilepath": "/srv/job.py"}}
     site.deploy({"groups": {"JOB": {"Resources": {"JOB": script, "App": program("/v1")}}}})
