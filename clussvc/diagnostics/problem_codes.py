@@ -203,6 +203,7 @@ VALIDATION: Final = {
     "nlb-server-missing nlb-server-apart": (
         "The resource that a port rule follows does not exist, or is in another group."
     ),
+    "nlb-interface-taken": "A farm needs a network interface that a started farm uses.",
     "nlb-team-one-sided": "All members of a team have the same ReverseHash, so a reply may reach another host.",
     "nlb-host-silent nlb-host-fault": "A host does not answer, or reports a fault that only it can see.",
     "nlb-property-invalid": "A farm's property cannot be parsed.",

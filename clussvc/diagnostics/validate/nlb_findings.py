@@ -14,6 +14,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 from clussvc.nlb.balancers import team_members
+from clussvc.state import farm_interfaces
 from clussvc.state.farm_state import Farm, farm_of
 from clussvc.state.instances import resource_instances
 
@@ -52,6 +53,7 @@ def farm_findings(config: Config, resource: Resource, statuses: Answers) -> Iter
     farm = farm_of(config, resource)
     if farm is not None:
         yield from _mismatches(config, farm)
+        yield from _taken_interfaces(config, farm)
     yield from _one_sided_team(config, resource)
     hosts = {host.node.casefold(): host for host in farm.hosts} if farm is not None else {}
     reporters: dict[str, list[str]] = {}
@@ -78,6 +80,16 @@ def quorum_findings(config: Config, resource: Resource) -> Iterator[Problem]:
         subject = about_resource(config, resource, _AREA)
         report = subject.passed if tolerance.failures else subject.warning
         yield report("nlb-needs-quorum", tolerance.statement, tolerance.remedy)
+
+
+def _taken_interfaces(config: Config, farm: Farm) -> Iterator[Problem]:
+    """Report the started farms whose interface this one needs."""
+    subject = about_resource(config, farm.resource, _AREA)
+    for first, second, place in farm_interfaces.conflicts(config):
+        for own, other in ((first, second), (second, first)):
+            if own.resource.id == farm.resource.id and other.wanted:
+                text = farm_interfaces.describe(own, other, place)
+                yield subject.warning("nlb-interface-taken", text, farm_interfaces.remedy(own, other))
 
 
 def _one_sided_team(config: Config, resource: Resource) -> Iterator[Problem]:

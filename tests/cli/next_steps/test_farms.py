@@ -137,6 +137,19 @@ def test_hosts_that_are_not_the_possible_owners(user, line):
     user.fix("nlb-hosts-mismatch")
 
 
+@covers("nlb-interface-taken")
+def test_a_second_farm_on_the_same_interface(user):
+    user.run("cluster nlb create OTHER --address 10.0.0.201/24 --hosts n1,n2")
+    user.create(group="API", resource="'API Program'", start=False)
+
+    user.view = "cluster validate OTHER"
+    line = user.suggestion("nlb-interface-taken", "cluster nlb add-rule")
+    user.paste(line.replace("PORT", "8081").replace("PROGRAM", "API Program"))
+
+    assert "API Program" in user.run("cluster nlb rules {app}")
+    assert "nlb-interface-taken" not in user.run("cluster validate {app} -o json", exits=None)
+
+
 def test_nlb_diagnose_suggests_the_same_command(user):
     user.run("nlb stop {app}:n2")
     line = user.suggestion("nlb-host-stopped", "cluster ")
