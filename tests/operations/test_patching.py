@@ -175,6 +175,7 @@ def test_a_failed_update_stops_the_run_and_the_next_run_begins_there(world):
     ]
     assert world.states() == ["Up"] * 3
     assert "operation-incomplete" not in world.problems()
+    assert "patch continue" not in world.send(api.patch.report(1))["remedy"]
 
 
 def test_resuming_a_failed_node_brings_its_instances_back(world):

@@ -26,6 +26,13 @@ def unfinished_nodes(config: Config, run: Operation) -> list[str]:
     return [name for name in planned if name not in finished and config.node_named(name) is not None]
 
 
+def is_finished_by_others(config: Config, run: Operation) -> bool:
+    """Return whether a run has left nodes unfinished, and later runs have finished them all."""
+    left = {row.node for row in read_report(run.progress.result).nodes} - _finished_nodes(run)
+    later = (_finished_nodes(other) for other in patch_runs(config) if other.number > run.number)
+    return bool(left) and not left.difference(*later)
+
+
 def _requested_nodes(config: Config, run: Operation) -> list[str]:
     """Return the nodes of a run that has ended before it wrote a report."""
     named = json.loads(run.arguments).get("nodes")

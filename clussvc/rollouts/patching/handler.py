@@ -24,7 +24,7 @@ from clussvc.groups.patching.checks import Obstacle, recovery_problem, service_o
 from clussvc.groups.planning.drain import Avoided
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
-from clussvc.model.objects.groups import Group
+from clussvc.model.objects.groups import Group, configured_name
 from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import Operation
 from clussvc.model.patching.inventory import Inventory, InventoryQuestion
@@ -125,6 +125,8 @@ class PatchHandler(Handler):
     def _report(self, run: Operation) -> PatchReport:
         report = patch_report(run)
         report["remedy"] = abandoned.leftovers(self.config, run) or report["remedy"]
+        if continuation.is_finished_by_others(self.config, run):
+            report["remedy"] = "A later run has finished its nodes."
         return report
 
     @answers(api.patch.outlook)
@@ -164,6 +166,7 @@ class PatchHandler(Handler):
 
     def _planned(self, node: Node, host: HostFacts | NoAnswer, *, reboots: bool, simulates: bool) -> PlannedNode:
         facts: PatchHost = {"silent": host.reason} if isinstance(host, NoAnswer) else cast("PatchHost", to_json(host))
+        instances = [group for group in moves.wanted_groups(self.config, node) if group.instance_of is not None]
         return {
             "node": node.name,
             "state": node.state.value,
@@ -172,7 +175,7 @@ class PatchHandler(Handler):
             "obstacles": [*map(encoded, self._obstacles(node, reboots=reboots, simulates=simulates))],
             "simulated": simulates,
             "moves": [],
-            "stops": [group.name for group in moves.wanted_groups(self.config, node) if group.instance_of is not None],
+            "stops": [configured_name(group.name) for group in instances],
         }
 
     @answers(api.patch.obstacles)
