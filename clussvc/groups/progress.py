@@ -137,8 +137,9 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation,
         stage = Stage.DONE if status.state is GroupState.OFFLINE else Stage.PENDING
     else:
         stage = _online_stage(config, status)
+    subject = f"Group '{group.name}'" if group.parallel else f"Group '{group.name}' on {status.node}"
     if stage is Stage.DONE:
-        return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
+        return Progress(stage=stage, why=f"{subject} is {status.state.value}.")
     reason: str
     if failed := _failed_resources(config, status):
         others = f", and {joined([other.name for other in failed[1:]])} failed too" if failed[1:] else ""
@@ -150,7 +151,7 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation,
     else:
         # This names no state, because commands print it below a table with a later one.
         doing = "stopping" if operation is Operation.GROUP_OFFLINE else "starting"
-        reason = f"Group '{group.name}' on {status.node} has not finished {doing}."
+        reason = f"{subject} has not finished {doing}."
     return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 

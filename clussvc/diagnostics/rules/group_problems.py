@@ -25,7 +25,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.resources import check_policy
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config
-from clussvc.model.facts.resources.details import CrashLoop, StaysFailed, Waiting
+from clussvc.model.facts.resources.details import CrashLoop, PendingCheck, StaysFailed, Waiting
 from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.facts.resources.readiness import SubnetMissing, all_of
 from clussvc.model.facts.resources.reports import VERBS
@@ -303,6 +303,9 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
         for each in busy[:3]
     )
     summary = f"{declared_name(config, group)} is starting on {owner}"
+    if unready := next((each for each in busy if PendingCheck.occurs_in(each.detail)), None):
+        intro = "If it should be ready by now, compare the address and port of its check with its output:"
+        wait = advice(intro, "resource logs", resource=declared_name(config, unready))
     return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)
 
 

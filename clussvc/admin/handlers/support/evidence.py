@@ -29,7 +29,7 @@ from clussvc.diagnostics.history.timeline import timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.facts.nodes.down import AnnouncedStop, Excluded
 from clussvc.model.facts.nodes.releasing import QuorumLoss
-from clussvc.model.facts.outages import NodeLost
+from clussvc.model.facts.outages import FarmRefused, NodeLost
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group, configured_name
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
@@ -203,7 +203,9 @@ class EvidenceCollector:
         whole = self._chosen(parent, at_ms)[0] if parent is not None and is_first else None
         if whole is None:
             return self._explain_instance(group, at_ms)
-        account = Account(f"{shown_name(config, whole.outage)} as a whole", whole)
+        name = shown_name(config, whole.outage)
+        is_balancer = FarmRefused.occurs_in(whole.outage.cause)
+        account = Account(f"The load balancer of {name}" if is_balancer else f"{name} as a whole", whole)
         return [("", [*past.describe_outage(account, self._now_ms)]), *self._explain_instance(group, at_ms)]
 
     def _explain_instance(self, group: Group, at_ms: int) -> Sections:

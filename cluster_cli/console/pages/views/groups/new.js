@@ -46,7 +46,7 @@ function newGroupForm(templates) {
       draft = null;
       location.hash = hrefOf("group", group);
     };
-    const done = `${group} was created offline`;
+    const done = `${group} was created, and is not started yet`;
     confirm(`Create ${group}`, () => call, { label: "Create", done, then });
   }
 

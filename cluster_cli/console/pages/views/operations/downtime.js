@@ -73,7 +73,9 @@ function lanesOf({ rows, groups, object }, nodes, isCurrent) {
   const node = ({ name }) => ({ kind: "node", name, gaps: gapsOf("node", name), linked: true });
   const group = ({ name, percent, outages }) => {
     const gaps = gapsOf("group", name);
-    const remark = gaps.length ? "" : outages ? "See availability" : percent === null ? "Not in service" : "";
+    // The lane of a parallel group lacks the times in which all its instances were down.
+    const isWhole = gaps.length && !rows.some((each) => each.instance_of === name);
+    const remark = isWhole ? "" : outages ? "See availability" : percent === null ? "Not in service" : "";
     return { kind: "group", name, gaps, remark, linked: true };
   };
   const matches = ({ name }) => !object || name.toLowerCase() === object.toLowerCase();
