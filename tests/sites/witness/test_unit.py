@@ -22,6 +22,10 @@ def test_the_daemon_runs_unprivileged_and_accepts_credentials_that_root_adds(mac
     machine.run("mkdir", "/opt/clussvc", check=True)
     machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc/current", check=True)
     machine.write(f"/etc/systemd/system/{UNIT}", (REPOSITORY / "packaging" / UNIT).read_text())
+    # The unit hides the home and temporary directories, in one of which the clone may be.
+    machine.run("mkdir", f"/etc/systemd/system/{UNIT}.d", check=True)
+    visible = f"[Service]\nProtectHome=tmpfs\nBindReadOnlyPaths={REPOSITORY}\n"
+    machine.write(f"/etc/systemd/system/{UNIT}.d/clone.conf", visible)
     assert "" == machine.run("systemd-analyze", "verify", UNIT).stderr
     before = add("before")
 
