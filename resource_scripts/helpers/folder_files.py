@@ -180,7 +180,7 @@ def copy_under_lock(name: str, target: Path) -> None:
     """Copy a database within a read transaction. Without a WAL, its writers wait meanwhile."""
     address = f"{Path(name).absolute().as_uri()}?mode=rw"
     # Closing any descriptor of the file would release the lock, so this one outlasts the connection.
-    with open_file(name) as file, contextlib.closing(sqlite3.connect(address, LOCK_WAIT_S, uri=True)) as source:
+    with open_file(name) as file, contextlib.closing(sqlite3.connect(address, timeout=LOCK_WAIT_S, uri=True)) as source:
         source.execute("BEGIN")
         source.execute("PRAGMA schema_version").fetchall()
         target.unlink(missing_ok=True)
