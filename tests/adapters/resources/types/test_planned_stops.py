@@ -39,7 +39,7 @@ DELEGATES = {
 }
 NO_SERVER = {
     *("BGP Route", "Health Check", "IP Address", "IPv6 Address", "Kernel NFS Share", "Mirrored Disk", "Network Name"),
-    "MariaDB Reader",
+    *("Application Backup", "MariaDB Database", "MariaDB Reader", "PostgreSQL Database"),
     *("Node Address", "PgBouncer Control", "Physical Disk", "PostgreSQL Reader", "synced_folder.py", "template.py"),
 }
 """They have no process whose exit they would have to wait for."""
