@@ -252,8 +252,8 @@ def unknown_property(kind: str, owner: str, name: str, known: Iterable[str]) -> 
         remedy = Message("Did you mean {meant!r}?", meant=meant)
     elif kind == "group":
         remedy = Message(
-            "If it belongs to a resource of the group, set it there. A private property of the group itself needs"
-            " {option}, or Parameters in a file. The common properties are: {known}.",
+            "If it belongs to a resource of the group, set it there. Put a private property of the group itself"
+            " under Parameters in a file, or use {option}. The common properties are: {known}.",
             known=_listed(names),
             option=Flag("private"),
         )
