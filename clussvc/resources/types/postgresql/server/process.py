@@ -65,8 +65,9 @@ class ServerProcess:
         """The primary_conninfo of the running server."""
         self._log = ServerLog(local.resource)
         self._guard = CommitGuard(local.resource, local.layout)
-        self._spawning = threading.Lock()
-        """Held while a server is started, so that ``shut_down`` either prevents the start or stops that server."""
+        self._starting = threading.Lock()
+        """Held during a start, so that nothing changes the data or starts a server after ``shut_down``."""
+        self._may_try_again = self._needs_second_try = False
         self._quit_at_s: float | None = None
 
     @property
@@ -77,7 +78,7 @@ class ServerProcess:
 
     def shut_down(self) -> None:
         """Stop the server cleanly (fast shutdown)."""
-        with self._spawning:
+        with self._starting:
             server = self.postmaster
         if server is not None and server.ended is None:
             os.kill(server.pid, signal.SIGINT)
@@ -106,7 +107,7 @@ class ServerProcess:
             os.kill(server.pid, signal.SIGQUIT)
             server.wait(100)
 
-    def start(self) -> None:
+    def start(self, *, is_second_try: bool = False) -> None:
         """Start the server as a standby."""
         layout = self._layout
         if self.postmaster is not None:
@@ -117,6 +118,27 @@ class ServerProcess:
                 every_ms=10,
             )
         data.await_shared_memory_release(layout.data)
+        with self._starting:
+            self._refuse_if_stopping()
+            environment = self._prepare_start()
+            self._refuse_if_stopping()
+            self._unwatch()
+            self._may_try_again = self.settings.origin.is_own and not is_second_try
+            self._needs_second_try = False
+            gate_of(layout.directory).begin(self._resource)
+            self.postmaster = self._log.start(
+                self.settings.argv(), layout.user, directory=str(layout.directory), environment=environment
+            )
+            self.pidfd = pidfd_open(self.postmaster.pid)
+            self._resource.watch_fd(self.pidfd, self._on_exit)
+
+    def _refuse_if_stopping(self) -> None:
+        if self._local.stopping.is_set():
+            raise ClusterError("not-permitted", "the resource is being stopped")
+
+    def _prepare_start(self) -> dict[str, str]:
+        """Make the data and settings ready for a standby, and return its environment."""
+        layout = self._layout
         require_free(layout.port, ALL_ADDRESSES, data.PORT_REMEDY)
         restore_node_files(layout)
         data.refuse_fifos(layout.data)
@@ -137,24 +159,16 @@ class ServerProcess:
         layout.configure_standby(self.conninfo, managed=self.settings.managed, restoring=origin is Origin.RESTORE)
         self._quit_at_s = None
         self.known_timeline = newest_timeline(layout.data)
-        with self._spawning:
-            if self._local.stopping.is_set():
-                raise ClusterError("not-permitted", "the resource is being stopped")
-            self._unwatch()
-            gate_of(layout.directory).begin(self._resource)
-            self.postmaster = self._log.start(
-                self.settings.argv(), layout.user, directory=str(layout.directory), environment=environment
-            )
-            self.pidfd = pidfd_open(self.postmaster.pid)
-            self._resource.watch_fd(self.pidfd, self._on_exit)
+        return environment
 
     def await_ready(self) -> None:
         """Wait until the server answers, check that it has all its addresses, and apply its client access rules."""
         problem = "the server did not accept connections"
 
         def answers() -> bool:
-            if self._local.stopping.is_set():
-                raise ClusterError("not-permitted", "the resource is being stopped")
+            self._refuse_if_stopping()
+            if self._needs_second_try:
+                self.start(is_second_try=True)
             return self._layout.responds()
 
         self.is_starting = True
@@ -162,6 +176,7 @@ class ServerProcess:
             wait_while_recovering(self._resource, self._layout.data, answers, problem, every_ms=10)
         finally:
             self.is_starting = False
+        self._may_try_again = False
         assert self.postmaster is not None
         require_listening(self.postmaster.pid, self._layout.port, ALL_ADDRESSES, data.PORT_REMEDY)
         self._guard.report()
@@ -225,7 +240,12 @@ class ServerProcess:
     def _on_exit(self) -> None:
         self._resource.unwatch_fd(self.pidfd)
         server = self.postmaster
-        if server is not None and not self._layout.was_stopped(server.pid):
+        if server is None or self._layout.was_stopped(server.pid):
+            return
+        if self._has_fetched_history():
+            self._layout.mark_stopped(server.pid)
+            self._needs_second_try = True
+        else:
             output = data.failure_reason(self._log.tail()) if (server.ended or 0) > 0 else ""
             if output:
                 with contextlib.suppress(OSError):
@@ -233,6 +253,15 @@ class ServerProcess:
                 with contextlib.suppress(OSError):
                     output = self._with_reinit_advice(output)
             self._resource.failed(ServerExited(error=output or server.describe_end()))
+
+    def _has_fetched_history(self) -> bool:
+        """Return whether a start has failed after it got a newer timeline's history from the archive.
+
+        If the data have diverged from that timeline, only the next start can see it, and leaves the archive out.
+        """
+        with contextlib.suppress(OSError):
+            return self._may_try_again and newest_timeline(self._layout.data) > self.known_timeline
+        return False
 
     def _with_reinit_advice(self, reason: str) -> str:
         """Add the command that replaces the data to the reason for a failed recovery, which a retry rarely fixes."""

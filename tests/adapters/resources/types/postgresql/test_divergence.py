@@ -8,17 +8,21 @@ import re
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
+from clussvc.model.errors import ClusterError
 from clussvc.plugin.types.base import Copies
 from clussvc.resources.types.postgresql.replication import sync
 from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, may_be_damaged
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import discard_code
+from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.timelines import (
     history_name,
     read_history,
@@ -38,9 +42,9 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
 pytestmark = needs_postgresql
 
 
-@pytest.mark.parametrize("archived", [False, True])
-def test_a_former_primary_starts_with_all_its_data_after_it_has_fetched_a_diverged_history(
-    node: Node, archived: bool
+@pytest.mark.parametrize(("fetched", "archived"), [(True, False), (True, True), (False, True)])
+def test_a_former_primary_starts_with_all_its_data_despite_a_diverged_history(
+    node: Node, fetched: bool, archived: bool
 ) -> None:
     if archived:
         node.set(Settings=(f"restore_command=cp {node.home.directory}/%f %p",))
@@ -50,13 +54,34 @@ def test_a_former_primary_starts_with_all_its_data_after_it_has_fetched_a_diverg
     control = subprocess.check_output([f"{PROGRAMS}/pg_controldata", node.home.data], env={"LC_ALL": "C"}, text=True)
     checkpoint = re.findall(r"Latest checkpoint location: +(\S+)", control)[0]
     history = f"{read_history(node.home.data, 2)}\n2\t{checkpoint}\tno recovery target specified\n"
-    node.home.write(f"data/pg_wal/{history_name(3)}", history)
+    if fetched:
+        node.home.write(f"data/pg_wal/{history_name(3)}", history)
     node.home.write(history_name(3), history)
 
     report = node.start_copy()
 
     assert ONLINE is report.state, report.detail
     assert "7" == node.query("select * from kept")
+
+
+def test_a_stop_waits_for_a_restart_that_is_changing_the_data(tmp_path: Path) -> None:
+    stopping, preparing, proceed = threading.Event(), threading.Event(), threading.Event()
+    process = ServerProcess(MagicMock(stopping=stopping, layout=SimpleNamespace(data=tmp_path)))
+    process._prepare_start = MagicMock(side_effect=lambda: preparing.set() or proceed.wait(30))
+
+    with ThreadPoolExecutor() as threads:
+        restart = threads.submit(process.start)
+        assert preparing.wait(30)
+        stopping.set()
+        stop = threads.submit(process.shut_down)
+        stopped_early = wait([stop], timeout=0.2).done
+        proceed.set()
+
+    assert not stopped_early
+    assert "being stopped" in str(restart.exception())
+    with pytest.raises(ClusterError, match="being stopped"):
+        process.start()
+    process._prepare_start.assert_called_once()
 
 
 @pytest.mark.parametrize(("segment", "label", "stays"), [(2, False, False), (3, False, True), (2, True, True)])
