@@ -215,14 +215,11 @@ def prepare(
     identifier: str,
     find: Callable[[ClusterAccess, str, str], Any],
     dry_run: DryRun | None = None,
-    *,
-    numbered: bool = True,
 ) -> Batch | Report:
     """Return the batch for these changes, or the refusal of one of them.
 
     ``find(access, object, method)`` returns the handler method bound to that access, or None if there is no such
-    change. ``identifier`` gives new objects the same ids when the request is retried. Without ``numbered``, a refusal
-    does not mention its position, because the user gave a file and has not seen the changes. Raises
+    change. ``identifier`` gives new objects the same ids when the request is retried. Raises
     ClusterError(``too-large``).
     """
     if not 1 <= len(changes) <= CHANGES_MAX:
@@ -240,7 +237,7 @@ def prepare(
             )
         answer: Plain = call(f"{identifier}/{position}", *args, **kwargs)
         if "report" in answer:
-            return _batch_refusal(answer["report"], f"{object_}.{method}", args, position, len(changes), numbered)
+            return _batch_refusal(answer["report"], f"{object_}.{method}", args, position, len(changes))
         dry_run.risks += map(Risk.from_plain, answer.get("risks", ()))
         dry_run.notes += [note for note in answer["notes"] if note not in dry_run.notes]
     if refusal := _refusal_of_result(access, before, dry_run.config(), dry_run):
@@ -271,16 +268,11 @@ def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry
     return second_user_refusal(access, before, after, restoring=True)
 
 
-def _batch_refusal(
-    report: Plain, method: str, args: tuple[Any, ...], position: int, count: int, numbered: bool
-) -> Report:
-    """Turn the refusal of one change into the refusal of the batch."""
+def _batch_refusal(report: Plain, method: str, args: tuple[Any, ...], position: int, count: int) -> Report:
+    """Turn the refusal of one change into that of the batch. Only its fields have the position, for programs."""
     refusal, name = Report.from_plain(report), args[0] if args and isinstance(args[0], str) else ""
     reason = refusal.message
     if name.casefold() not in reason.casefold():  # For the reader only: the sentence must name the object.
         reason = Message("Cannot {action}: {refusal}", action=describe_request(method, name), refusal=reason)
-    numbered = numbered and count > 1
-    template = "{refusal} This is change {position} of {changes}; none of them was made." if numbered else "{refusal}"
-    shown = without_outcome(reason) if numbered else reason
-    message = Message(template, refusal=shown, change=method, subject=name, position=position, changes=count)
+    message = Message("{refusal}", refusal=reason, change=method, subject=name, position=position, changes=count)
     return replace(refusal, message=message)

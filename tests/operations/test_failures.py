@@ -1,15 +1,10 @@
 """What the kinds of operations leave behind when a step fails."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from clussvc import api
-from clussvc.admin.many import _batch_refusal
-from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.kinds import adoption as adoption_kind
 from clussvc.api.support.arguments import assigned
-from clussvc.resources.types.shares.operations.membership import _check_changes
 from clussvc.resources.types.shares.operations.properties import uses_keytab_of
 from clussvc.service.queries import held_passwords
 from tests.operations.scenarios import adoption, configuration, deletion, domain_membership
@@ -45,17 +40,6 @@ def test_the_stored_request_id_does_not_depend_on_the_password():
         world.finish(world.send(world.start(password), request_id="request-1")["number"])
 
     assert len({world.access.config().operations[0].request for world in worlds.values()}) == 1
-
-
-def test_a_refused_name_is_reported_without_the_number_of_the_change():
-    def call(_):
-        report = _batch_refusal(
-            {"code": "x", "status": 1, "message": "N is taken."}, "create", ["N"], 1, 3, numbered=True
-        )
-        raise Failed(report.status, report.message)
-
-    with pytest.raises(Failed, match=r"^N is taken. Nothing was changed.$"):
-        _check_changes(SimpleNamespace(call=call), [])
 
 
 @pytest.mark.parametrize(

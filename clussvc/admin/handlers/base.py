@@ -297,23 +297,21 @@ class Handler:
         handler.in_batch = True
         return getattr(handler, method)
 
-    def batch_of(self, changes: list[Change], *, numbered: bool = True) -> DeferredUpdate:
+    def batch_of(self, changes: list[Change]) -> DeferredUpdate:
         """Return the update that makes these changes atomically."""
 
         def build(identifier: str) -> Update:
             dry_run = DryRun(self.access)
-            batch = self.prepare_batch(dry_run, changes, identifier, numbered=numbered)
+            batch = self.prepare_batch(dry_run, changes, identifier)
             self.notes += dry_run.notes
             self.types_checked = True
             return batch
 
         return DeferredUpdate(build)
 
-    def prepare_batch(
-        self, dry_run: DryRun, changes: list[Change], identifier: str, *, numbered: bool = False
-    ) -> updates.Batch:
+    def prepare_batch(self, dry_run: DryRun, changes: list[Change], identifier: str) -> updates.Batch:
         """Make the changes in a dry run; see :func:`clussvc.admin.many.prepare`. Raises Refused."""
-        batch = prepare(self.access, changes, identifier, self.change_method, dry_run, numbered=numbered)
+        batch = prepare(self.access, changes, identifier, self.change_method, dry_run)
         self.risks += dry_run.risks
         return raise_if_refused(batch)
 

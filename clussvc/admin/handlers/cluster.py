@@ -366,14 +366,14 @@ class ClusterHandler(Handler):
             self.notes.append(
                 "The nodes differ in admin_port, so the port at the cluster address depends on its owner."
             )
-        return self.batch_of(list(cluster_address.setting(self.config, parsed, interface, name)), numbered=False)
+        return self.batch_of(list(cluster_address.setting(self.config, parsed, interface, name)))
 
     @makes(api.cluster.remove_address)
     def remove_address(self) -> DeferredUpdate:
         changes = list(cluster_address.removal(self.config))
         if not changes:
             raise Refused(not_found("The cluster has no address of its own.{unchanged}", cluster=self.config.name))
-        return self.batch_of(changes, numbered=False)
+        return self.batch_of(changes)
 
     @makes(api.cluster.change_many)
     def change_many(self, changes: list[Change]) -> DeferredUpdate:

@@ -224,7 +224,7 @@ class ConfigurationHandler(Handler):
         for number, some in enumerate(steps_of(changes)):
             dry_run = WhatIfRun(access, restoring=restores)
             _place_new_groups(dry_run, before)
-            step = self.prepare_batch(dry_run, some, f"supposed {number}", numbered=not of_document)
+            step = self.prepare_batch(dry_run, some, f"supposed {number}")
             updates += step.updates
             notes += dry_run.notes
             access = cast("ClusterAccess", dry_run)

@@ -258,9 +258,7 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
 
 
 def _reason(refused: CommandRefused) -> str:
-    message = refused.report.message
-    reason = str(refused.report.fields.get("refusal", message))  # A batch adds the position of the change.
-    return without_outcome(message) if reason == message else reason
+    return without_outcome(refused.report.message)
 
 
 def _read(name: str) -> bytes:

@@ -45,10 +45,11 @@ def test_a_batch_is_one_log_entry(place: AdminFixture, local: ClusterClient) -> 
 def test_one_refused_change_refuses_the_batch(place: AdminFixture, local: ClusterClient) -> None:
     """The refusal is that of the single change, with its position in the list, and nothing is proposed."""
     before = place.access.config()
-    with pytest.raises(CommandRefused, match=r"'R1'.* change 22 of 22; none of them was made") as refused:
+    with pytest.raises(CommandRefused, match="'R1'") as refused:
         local.change_many([*bulk(groups=19, resources=2)[:21], ("Resource", "create", "R1", "Generic Script", "G1")])
 
     assert "object-exists" == refused.value.report.code
+    assert 22 == refused.value.report.fields["position"] and "22" not in str(refused.value)
     assert [] == place.access.executed
     assert before is place.access.config()
 
@@ -65,10 +66,11 @@ def test_each_change_needs_its_role(place: AdminFixture, remote: Remote) -> None
     """An operator can bring many groups online, but cannot create one in a batch."""
     client = remote(place.administrator("operator"))
     client.change_many([("Group", "online", "Cluster Group"), ("Group", "offline", "Cluster Group")])
-    with pytest.raises(CommandRefused, match=r"Cannot create group 'WEB': .* change 2 of 2") as refused:
+    with pytest.raises(CommandRefused, match="Cannot create group 'WEB': ") as refused:
         client.change_many([("Group", "online", "Cluster Group"), ("Group", "create", "WEB")])
 
     assert "access-denied" == refused.value.report.code
+    assert 2 == refused.value.report.fields["position"]
 
 
 @pytest.mark.parametrize(

@@ -144,7 +144,7 @@ def test_keys_of_compose_and_systemd_get_hints_and_the_properties_are_listed_onc
 )
 def test_a_file_of_the_wrong_shape_gets_one_remedy(cluster, text, problem):
     error = apply(cluster, text, status=2)
-    assert problem in error and "This is change" not in error
+    assert problem in error
 
 
 def test_a_variable_must_leave_the_environment_to_become_secret(cluster):

@@ -64,8 +64,8 @@ class HostedHandler(Handler):
         self.risks += risks
         return result
 
-    def _batch(self, changes: list[Change], numbered: bool, identifier: str) -> Update:
-        return self.batch_of(changes, numbered=numbered).build(identifier)
+    def _batch(self, changes: list[Change], identifier: str) -> Update:
+        return self.batch_of(changes).build(identifier)
 
 
 def hosted_handler_class(manifest: Manifest, package_base: type[Handler]) -> type[Handler]:
@@ -105,11 +105,9 @@ class _InHost(Handler):
     def cluster(self) -> Cluster:
         return Cluster(remote.RemoteConnection(self.parent))
 
-    def batch_of(self, changes: list[Change], *, numbered: bool = True) -> DeferredUpdate:
+    def batch_of(self, changes: list[Change]) -> DeferredUpdate:
         def build(identifier: str) -> Update:
-            return cast(
-                "Update", self.parent.ask("batch", [*map(remote.with_plain_arguments, changes)], numbered, identifier)
-            )
+            return cast("Update", self.parent.ask("batch", [*map(remote.with_plain_arguments, changes)], identifier))
 
         return DeferredUpdate(build)
 

@@ -94,7 +94,7 @@ class VolumeHandler(PackageHandler):
     def _batch(self, changes: list[Change]) -> DeferredUpdate:
         if not changes:
             return DeferredUpdate(lambda _: Batch(updates=()))
-        return self.batch_of([Change(*plain(change)) for change in changes], numbered=False)
+        return self.batch_of([Change(*plain(change)) for change in changes])
 
     @answers(requests.start_discard)
     def start_discard(self, volume_id: str, node: str, job_id: str) -> Plain:

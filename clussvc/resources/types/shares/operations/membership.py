@@ -56,7 +56,7 @@ def plan_join(
     warnings = _check_nodes(cluster, described)
     wanted = domains.settings_of(values)
     network_name, name_changes = ("", []) if no_dns else properties.name_changes(cluster, described, wanted)
-    _check_changes(cluster, name_changes)
+    cluster.call(api.configuration.suppose([*name_changes]))  # A refusal must come before the account is created.
     own_change = api.resource.set_private(described["name"], [assigned(*pair) for pair in values.items()], [])
     job = {"values": values, "unit": unit, "reuse_account": reuse_account, "remap_ids": remap_ids}
     job["addresses"] = described["ip_addresses"] if network_name else None
@@ -129,18 +129,6 @@ def _check_nodes(cluster: Cluster, server: Server) -> list[str]:
     if problems:
         raise failure(server, "not-ready", ". ".join(problems))
     return warnings
-
-
-def _check_changes(cluster: Cluster, changes: Sequence[Change]) -> None:
-    """Raise a refusal, such as that another group has the name, before the account is created."""
-    try:
-        cluster.call(api.configuration.suppose([*changes]))
-    except Failed as failed:
-        fields = failed.report.fields
-        if fields.get("changes", 1) == 1:
-            raise
-        # The user has never seen the numbers of the changes.
-        raise Failed(failed.status, f"{fields['refusal']} Nothing was changed.", failed.code) from None
 
 
 def _first_state(cluster: Planner, server: Server, password: str) -> dict[str, Any]:
