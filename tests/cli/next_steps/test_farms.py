@@ -40,6 +40,13 @@ def test_all_hosts_stopped(user):
     user.fix("nlb-serves-nobody")
 
 
+def test_the_outage_of_a_farm_whose_servers_ran_is_blamed_on_its_load_balancer(user):
+    user.run("nlb stop {app}")
+    user.wait()
+
+    assert f"The load balancer of {APP}" in " ".join(user.run("cluster explain {app} --last").split())
+
+
 @covers("nlb-rule-stopped", "nlb-rule-unserved")
 def test_a_disabled_rule(user):
     user.run("nlb disable 443 {app}")

@@ -7,11 +7,12 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.resources.state_machine import TERMINATE_RETRY_MS
-from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.facts.resources.details import PendingCheck, RestartPending, Waiting
 from clussvc.model.facts.serving import CheckFails, ResourceNotServing
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import PropertyInfo
+from clussvc.model.states import ResourceState
 from clussvc.plugin.commands.output.health import problem_lines
 from clussvc.service.resource_types.registration import _difference
 from clussvc.state.replication.takeover import TAKEOVER_CODES
@@ -21,8 +22,10 @@ from clussvc.state.updates import (
     ReportMissingTypes,
     ReportReloadFailure,
     ReportServing,
+    ReportStates,
     ReportUnready,
     RequestFailover,
+    ResourceStatus,
     ServingGap,
 )
 from tests.cli.fake_access import marker
@@ -182,6 +185,22 @@ def test_a_slow_start(user):
     user.run("cluster group start {app} --no-wait")
     user.wait()
     user.inspect("group-starting", "was requested to come online")
+
+
+@covers("group-starting")
+def test_a_start_that_waits_for_a_readiness_check_leads_to_the_output(user):
+    user.create(start=False)
+    user.world.behaviour.start_ms = (9_000, 9_000)
+    user.run("cluster group start {app} --no-wait")
+    user.wait()
+    config = user.world.config
+    owner = config.nodes[config.group_named(APP).owned]
+    detail = Waiting(subject=PendingCheck(check="ReadinessCheck", error="connection refused"))
+    status = ResourceStatus(resource=user.world.resource(SERVER), state=ResourceState.ONLINE_PENDING, detail=detail)
+
+    user.access.report(ReportStates(node=owner.id, incarnation=owner.incarnation, lines=(status,)))
+
+    assert user.suggestion("group-starting", "cluster resource logs")
 
 
 @covers("group-moving")
