@@ -122,7 +122,8 @@ def allow_client(node: Node, data: str) -> None:
 
 def as_postgres(node: Node, *words: str) -> str:
     """Run a command on a node as the user postgres, and return its output."""
-    completed = node.run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--", *words)
+    as_user = "setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--"
+    completed = node.run(*as_user, "env", "--unset=HOME", *words)  # With TLS, clients read files in the home directory.
     assert not completed.returncode, f"{' '.join(words)}: {completed.stderr}"
     return completed.stdout
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import subprocess
 import time
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, WaitTimeout, eventually, signal_all
 from tests.lab.cluster import Cluster
@@ -151,6 +152,10 @@ class Database:
         for group in (GROUP, f"{GROUP} Replicas"):
             self.command("group", group, "/clearfailures")
         self.wait_in_sync(*self.lab.nodes)
+
+    def health(self, on: Node) -> Any:
+        """Return the health report, even while its command exits with an error, as it does when commits wait."""
+        return json.loads(on.cluster("--output", "json", "/health").stdout)
 
     def move(self, primary: Node) -> None:
         """Switch over to the next node."""

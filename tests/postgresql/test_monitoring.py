@@ -46,7 +46,7 @@ def read(database, query):
 
 
 def report(database):
-    groups = database.cluster.query("/health", on=database.lab[1])["groups"]
+    groups = database.health(database.lab[1])["groups"]
     return next(each for each in groups if each["name"] == "SQL")
 
 

@@ -67,7 +67,7 @@ def test_settings_are_applied_to_replicas_before_the_primary(database):
         assert refused.returncode and "invalid" in refused.stderr, refused
 
     assert "applies Settings now" in preview(database, "Settings=work_mem=9MB")
-    assert "/srv/typo/data does not exist on NODE" in preview(database, "Folder=/srv/typo")
+    assert "the data would not move with it" in preview(database, "Folder=/srv/typo")
     raised = primary.cluster("res", "SQL Replica", "/priv", "Settings=max_connections=120,work_mem=9MB").stderr
     assert "to apply max_connections. The primary then needs a switchover" in raised
     wait_for_result(database, database.lab.nodes, "show work_mem", "9MB")
@@ -84,7 +84,7 @@ def test_settings_are_applied_to_replicas_before_the_primary(database):
     wait_for_result(database, database.lab.nodes, "show work_mem", "8MB")
     wait_for_status(database, "a switchover cannot lower max_connections")
     database.cluster.wait_caught_up()
-    problems = database.cluster.query("/health", on=primary)["problems"]
+    problems = database.health(primary)["problems"]
     (step,) = (each["next_step"] for each in problems if "cannot lower" in each["cause"])
     assert primary.cluster(*shlex.split(step.partition(": cluster ")[2]), "--timeout", "60").returncode == 0
     wait_for_result(database, database.lab.nodes, "show max_connections", "90")
@@ -160,7 +160,7 @@ def frozen_receivers(*nodes):
 
 def problems(database, node):
     """Return the health of SQL, and its problems by code."""
-    report = database.cluster.query("/health", on=node)
+    report = database.health(node)
     (health,) = (each["health"] for each in report["groups"] if each["name"] == "SQL")
     return health, {each["code"]: each for each in report["problems"] if each["group"] == "SQL"}
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.resources.data.durability import NodeOptions, node_list
+from clussvc.model.service_log.lines import format_duration
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, flag, option, together
 from clussvc.plugin.commands.kinds import (
@@ -172,7 +173,9 @@ def _node(values: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 def _options_text(node: Mapping[str, Any]) -> str:
     texts = [key.replace("_", " ") for key in ("never_synchronous", "never_promoted") if node[key]]
-    return ", ".join([*texts, *([f"delayed by {node['delay_s']} s"] if node["delay_s"] else [])])
+    if node["delay_s"]:
+        texts.append(f"delayed by {format_duration(1_000 * node['delay_s'])}")
+    return ", ".join(texts)
 
 
 def _candidates(replicas: Replicas, values: Mapping[str, Any]) -> list[str]:

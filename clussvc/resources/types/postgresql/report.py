@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.diagnostics.rules.databases.replication import PRIMARY, Replica, Replication, pending_settings
 from clussvc.model.config import Config
 from clussvc.model.facts.replicas.exclusions import InAnotherSite
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
 from clussvc.state.replication.exclusions import node_options
 from clussvc.state.replication.possible_owners import impossible_owners
@@ -72,7 +73,7 @@ def _node_row(config: Config, service: Replication, replica: Replica) -> Databas
     is_excluded = bool(replica.exclusion) and not options.delay_s
     is_barred = is_excluded and replica.node.id in impossible_owners(config, service.primary)
     notes = {
-        f"delayed by {delay_ms / 1000:.10g} s": delay_ms,
+        f"delayed by {format_duration(int(delay_ms))}": delay_ms,
         "never promoted": options.never_promoted or is_barred,
         "never synchronous": options.never_synchronous,
         "other site": InAnotherSite.occurs_in(replica.exclusion),

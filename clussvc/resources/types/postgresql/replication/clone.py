@@ -181,9 +181,8 @@ class CloneWorker(Worker):
             if error.code in ("not-permitted", "data-unusable"):
                 raise
             self._remove_staged()
-            self._failed(error)
-            if self._label_for_present(discard, diverged) == OLD:
-                self._make_room(error.message)
+            is_replaceable = self._label_for_present(discard, diverged) == OLD
+            self._failed(error, self._make_room(error.message) if is_replaceable else "")
             return
         data_sets.remove(layout, OLD)
         self._pause_s, self._last_error = RETRY_S, ""
@@ -351,29 +350,31 @@ class CloneWorker(Worker):
             directory.remove_tree(ignore_errors=True)
         self._staged = []
 
-    def _make_room(self, failure: str) -> None:
-        """Remove replaceable data if the new ones do not fit beside them, but are known to fit in their place."""
+    def _make_room(self, failure: str) -> str:
+        """Remove replaceable data if the new ones do not fit beside them, but are known to fit in their place.
+
+        Returns the warning if they would not fit even then.
+        """
         if "No space left" not in failure or not self._layout.data.exists() or is_standby_cluster(self.server.values):
-            return
+            return ""
         with contextlib.suppress(ClusterError, OSError):
             needed = space.needed_bytes(self._upstream, self._layout.data, self._wal_location())
             if shortage := space.shortage(self._layout.data, needed):
-                text = f"{shortage}, so the present data are kept. Free some space, or enlarge the disk"
-                self._resource.raise_warning("base-backup", text)
-                return
+                return f"{shortage}, so the present data are kept. Free some space, or enlarge the disk"
             self._remove_old()
             self._resource.report_event(facts.DataRemoved(path=str(self._layout.data)))
+        return ""
 
     def _remove_old(self) -> None:
         save_node_files(self._layout)
         data_sets.exchange(self._layout, use="", keep_as=OLD)
         data_sets.remove(self._layout, OLD)
 
-    def _failed(self, error: ClusterError) -> None:
+    def _failed(self, error: ClusterError, shortage: str = "") -> None:
         """Report the cause, and set the time of the next attempt."""
         started = error.code != "leader-refuses"
         if started or error.message == self._last_error:  # A new primary refuses replicas for a moment.
-            self._resource.raise_warning("base-backup", facts.CloneFailed(error=error.message))
+            self._resource.raise_warning("base-backup", shortage or facts.CloneFailed(error=error.message))
         self._last_error = error.message
         self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
         if started:
