@@ -68,6 +68,7 @@ class ServerProcess:
         self._starting = threading.Lock()
         """Held during a start, so that nothing changes the data or starts a server after ``shut_down``."""
         self._may_try_again = self._needs_second_try = False
+        """A start that fails after fetching a timeline's history is repeated once; see ``_has_fetched_history``."""
         self._quit_at_s: float | None = None
 
     @property
